@@ -1,5 +1,5 @@
 /** Gives the application one stable `Replica`, which delegates to the current replica as the lifecycle reopens it. */
-import type { DataDirectory } from '@balsa/host'
+import { type DataDirectory, NodeClock } from '@balsa/host'
 import {
   BalsaError,
   type CallOptions,
@@ -9,7 +9,7 @@ import {
   type ReplicaEvent,
   type WaitCondition,
 } from '@balsa/raft'
-import { CONNECTED, FAIL, type Lifecycle, RECOVERY } from '@balsa/raft/internal'
+import { CONNECTED, FAIL, type Lifecycle, ProposalLine, RECOVERY } from '@balsa/raft/internal'
 import type { ReplicaMetrics } from '@balsa/server/internal'
 import type { MembershipCalls } from '../embedded/management-types.js'
 import { membershipCalls } from '../embedded/membership-calls.js'
@@ -27,6 +27,8 @@ interface Parts {
 }
 
 const POLL_MS = 50
+/** While commands are held back, at most this many are pending. The replica's own limit applies to those in flight. */
+const MAX_PENDING = 100_000
 
 export class SupervisedReplica {
   /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
@@ -35,6 +37,7 @@ export class SupervisedReplica {
   readonly #parts: Parts
   /** Registrations and settings to apply again to each reopened replica. */
   readonly #setups = new Map<unknown, (replica: Replica) => void>()
+  readonly #line = new ProposalLine(new NodeClock(), MAX_PENDING)
   #current: Replica
   #fatal: BalsaError | null = null
 
@@ -77,7 +80,7 @@ export class SupervisedReplica {
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {
     const { lifecycle, reopens } = this.#parts
     return {
-      propose: (command, call) => this.#guard(this.#current.propose(command, call), call),
+      propose: (command, call) => this.#line.run(call ?? {}, (limited) => this.#guard(this.#current.propose(command, limited), limited)),
       read: (query, call) => this.#guard(this.#current.read(query, call), call),
       readWithAge: (query, call) => this.#guard(this.#current.readWithAge(query, call), call),
       readIndex: (call) => this.#guard(this.#current.readIndex(call), call),

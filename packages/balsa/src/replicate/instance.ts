@@ -13,7 +13,7 @@ import {
   retryCall,
   SessionProposer,
 } from '@balsa/raft'
-import { FAIL, REPLICATE_TAG as TAG, RULE_VERSIONS } from '@balsa/raft/internal'
+import { FAIL, ProposalLine, REPLICATE_TAG as TAG, RULE_VERSIONS } from '@balsa/raft/internal'
 import { Auditor } from './auditor.js'
 import { type Backup, backUpApplied, backUpWholeLog } from './backup-state.js'
 import { CommandMachine, type MachineHooks } from './command-machine.js'
@@ -100,6 +100,7 @@ export class Instance {
   readonly #executor: Executor
   readonly #auditor: Auditor
   readonly #proposer: SessionProposer<CommandResult>
+  readonly #line: ProposalLine
   /** Calls held until this member has announced its commands and run its migrations, oldest first. Null once the member is ready. */
   #waiting: Set<() => void> | null = new Set()
   /** The commands whose large result has been reported. */
@@ -122,6 +123,7 @@ export class Instance {
     this.subscriptions = new Subscriptions(context, this.migrator)
     const propose = this.dispatcher.propose.bind(this.dispatcher)
     this.#proposer = new SessionProposer({ ...ports, tag: TAG, maxPending: MAX_PENDING, isOrdered: true, propose })
+    this.#line = new ProposalLine(ports.clock, MAX_PENDING)
     let removed = replica.status().configuration.removed.length
     replica.on('membership', ({ configuration }) => {
       if (configuration.removed.length !== removed) void this.#announce()
@@ -159,7 +161,9 @@ export class Instance {
     let entry = encodeWith(['call', name, args] satisfies LogEntry, { check: requirePassable, keepsBuffers })
     const limited = this.#waiting === null ? options : await this.#untilReady(this.#waiting, options)
     if (keepsBuffers && this.machine.data.schema === undefined) entry = encodeValue(decodeValue(entry))
-    const { result } = await outsideContext(() => this.#proposer.propose(entry, { ...limited, forward: true }))
+    const { result } = await outsideContext(() =>
+      this.#line.run({ ...limited, forward: true }, (call) => this.#proposer.propose(entry, call)),
+    )
     const value = settle(result)
     if (result.value.length > LARGE_COLLECTION_BYTES) this.#warnOfResult(name, value, result.value.length)
     return value

@@ -8,7 +8,7 @@ import { jsonStore } from '../api/convenience/json-store.js'
 import { KeyPrefix } from '../api/convenience/key-prefix.js'
 import { mapIterable, mapWatch } from '../api/convenience/map-iterable.js'
 import type { Namespace } from '../api/convenience/types.js'
-import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-many.js'
+import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-attempt.js'
 
 export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs, mirrors: Mirrors): Namespace {
   const prefix = new KeyPrefix(name)

@@ -99,7 +99,7 @@ import { toWatch } from '../api/convenience/map-iterable.js'
 import { CallQueue, type Reject, type Resolve } from '../api/calls/call-queue.js'
 import type { IfJsonChanges } from '../model/json.js'
 import { Suspensions } from '../scheduling/suspensions.js'
-import type { EntriesUpdater } from '../api/convenience/update-many.js'
+import type { EntriesUpdater } from '../api/convenience/update-attempt.js'
 
 export type { SessionStoreOptions }
 

@@ -1,4 +1,5 @@
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type Clock } from '@balsa/raft'
+import { cannotFinish, Pace } from '@balsa/raft/internal'
 import type { BytesLike, CallOptions, KeyValue } from '../store-types.js'
 import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreRequest } from './backend.js'
@@ -29,6 +30,11 @@ export type Reject = (error: BalsaError) => void
 class Lane {
   readonly waiting = new CallMap<Call, Read>()
   readonly #inFlight = new CallMap<Call, Read>()
+  readonly #pace: Pace
+
+  constructor(clock: Clock) {
+    this.#pace = new Pace(clock)
+  }
 
   get size(): number {
     return this.waiting.size + this.#inFlight.size
@@ -46,8 +52,14 @@ class Lane {
     }
   }
 
-  remove(call: Call): Read | undefined {
-    return this.#inFlight.remove(call) ?? this.waiting.remove(call)
+  /** Removes the call and returns its size in bytes, or null if it is not in this lane. */
+  remove(call: Call): number | null {
+    return (this.#inFlight.remove(call) ?? this.waiting.remove(call))?.bytes ?? null
+  }
+
+  /** Measures a request that was sent and has been removed. Returns the waiting calls that cannot finish in time. */
+  turnEnded({ deadlineMs }: Call, begunMs: number, isAnswered: boolean): readonly Call[] {
+    return this.#pace.turnEnded({ begunMs, deadlineMs }, isAnswered, this.waiting)
   }
 }
 
@@ -60,13 +72,14 @@ export class CallQueue {
   readonly #maxInFlight: number
   readonly #maxCalls: number
   readonly #maxCallBytes: number
-  readonly #reads = new Lane()
+  readonly #reads: Lane
   /** Lease renewals have limits of their own, so that a backlog of other calls costs no lock. */
-  readonly #renewals = new Lane()
+  readonly #renewals: Lane
   readonly #gets: GetBatcher
   /** The requests of `#gets`. Its gets count against the limits, so these do not. */
-  readonly #batches = new Lane()
+  readonly #batches: Lane
   readonly #writes: WriteQueue
+  readonly #lines: readonly (WriteQueue | Lane)[]
   #bytes = 0
   #onFinished = (): void => undefined
 
@@ -74,6 +87,9 @@ export class CallQueue {
   constructor(environment: CallEnvironment, options: SessionStoreOptions, requireOpen: (call: CallName) => void) {
     this.#environment = environment
     this.#requireOpen = requireOpen
+    this.#reads = new Lane(environment.clock)
+    this.#renewals = new Lane(environment.clock)
+    this.#batches = new Lane(environment.clock)
     this.#maxInFlight = positive(options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT, 'maxInFlight')
     this.#maxCalls = positive(options.maxCalls ?? DEFAULT_MAX_CALLS, 'maxCalls')
     this.#maxCallBytes = positive(options.maxCallBytes ?? DEFAULT_MAX_CALL_BYTES, 'maxCallBytes')
@@ -90,6 +106,7 @@ export class CallQueue {
       onFailed: (error) => this.#refuseWaitingWrites(error),
     })
     this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight)
+    this.#lines = [this.#writes, this.#reads, this.#batches, this.#renewals]
     this.#gets = new GetBatcher(environment, (request, given, resolve, reject) => {
       this.#batches.waiting.add(new Call(environment, this.#owner, false, given, resolve, reject), { request, bytes: 0 })
       this.#batches.pump(this.#maxInFlight)
@@ -191,11 +208,24 @@ export class CallQueue {
   }
 
   #finished(call: Call, unanswered: boolean): void {
-    const writeBytes = this.#writes.remove(call)
-    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#batches.remove(call) ?? this.#renewals.remove(call))?.bytes ?? 0
+    const line = this.#remove(call)
+    // A call that was retried until it timed out has met an outage, which says nothing about the load.
+    if (line !== null && call.begunMs !== null && (!unanswered || call.lastError === null))
+      for (const late of line.turnEnded(call, call.begunMs, !unanswered)) late.refuse(cannotFinish(late))
     if (unanswered) this.#environment.clock.defer(() => this.#pump())
-    else this.#pump(writeBytes !== null)
+    else this.#pump(line === this.#writes)
     this.#onFinished()
+  }
+
+  /** Removes the call from its line, and returns that line. */
+  #remove(call: Call): WriteQueue | Lane | null {
+    for (const line of this.#lines) {
+      const bytes = line.remove(call)
+      if (bytes === null) continue
+      this.#bytes -= bytes
+      return line
+    }
+    return null
   }
 
   #sessionExpired(call: Call, session: ClientSession, again: boolean): void {

@@ -29,6 +29,16 @@ export interface CallOwner {
   retryDue(call: Call): void
 }
 
+interface Sending {
+  /** The session and sequence number deduplicate the write. */
+  readonly session: ClientSession
+  readonly sequence: number
+  /** When the write was sent, on the clock by which sessions age. */
+  readonly sentMs: number
+  /** How many of the store's writes had had a response by then. */
+  readonly responsesBefore: number
+}
+
 /** The maximum number of pending attempts per call. Beyond this, the oldest attempt is cancelled. */
 const MAX_OPEN_ATTEMPTS = 8
 
@@ -63,11 +73,12 @@ let lastId = 0
 export class Call {
   /** The call's key in a CallMap. Use it for nothing else, because all stores share the counter. */
   readonly id: number = ++lastId
+  readonly madeMs: number
+  readonly deadlineMs: number
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
   /** Whether the request changes state, so that its outcome can be unknown. */
   readonly #isWrite: boolean
-  readonly #deadlineMs: number
   readonly #resolve: (answer: StoreAnswer) => void
   readonly #reject: (error: BalsaError) => void
   readonly #signal: AbortSignal | undefined
@@ -79,8 +90,10 @@ export class Call {
   #undecided = 0
   #state: CallState = QUEUED
   #lastError: BalsaError | null = null
-  /** The session and sequence number that deduplicate this write; null for other requests. */
-  stamp: { readonly session: ClientSession; readonly sequence: number } | null = null
+  /** When the call made its first attempt, or null while it is queued. */
+  begunMs: number | null = null
+  /** Set when a write is sent in a session; null for other requests. */
+  stamp: Sending | null = null
 
   constructor(
     environment: CallEnvironment,
@@ -95,10 +108,11 @@ export class Call {
     this.#isWrite = isWrite
     this.#resolve = resolve
     this.#reject = reject
-    this.#deadlineMs = options.deadlineMs ?? environment.defaultDeadlineMs
+    this.deadlineMs = options.deadlineMs ?? environment.defaultDeadlineMs
+    this.madeMs = environment.clock.now()
     this.#signal = options.signal
     if (this.#signal !== undefined) onAbort(this.#signal, this.#onAbort)
-    this.#deadlineTimer = Number.isFinite(this.#deadlineMs) ? environment.clock.setTimer(this.#deadlineMs, () => this.#expired()) : null
+    this.#deadlineTimer = Number.isFinite(this.deadlineMs) ? environment.clock.setTimer(this.deadlineMs, () => this.#expired()) : null
   }
 
   get lastError(): BalsaError | null {
@@ -107,7 +121,9 @@ export class Call {
 
   begin(request: StoreRequest): void {
     invariant(this.#state.name !== 'active', 'a call begins once in each session')
-    if (this.#state.name === 'queued') this.#try(request)
+    if (this.#state.name !== 'queued') return
+    this.begunMs = this.#environment.clock.now()
+    this.#try(request)
   }
 
   /** Makes another attempt, optionally with a new encoding of the same request. */
@@ -193,7 +209,7 @@ export class Call {
   }
 
   #answered(id: number, answer: StoreAnswer): void {
-    if (this.stamp !== null) this.stamp.session.used = true
+    this.stamp?.session.renewedBy(this.stamp.sentMs)
     const isEarly = answer.type === 'result' && answer.result.type === 'refused' && answer.result.code === 'OUT_OF_ORDER'
     if (isEarly) return this.#failed(id, refusalError('OUT_OF_ORDER'), 0)
     if (this.#state.name !== 'active' || !this.#attempts.delete(id)) return
@@ -216,6 +232,7 @@ export class Call {
       this.#timer?.cancel()
       this.#state = QUEUED
       this.stamp = null
+      this.begunMs = null
       this.#owner.sessionExpired(this, session, true)
       return
     }
@@ -229,7 +246,7 @@ export class Call {
 
   #expired(): void {
     const cause = this.#lastError ?? this.#owner.blockedBy(this)
-    const text = `no answer within ${this.#deadlineMs} ms${cause === null ? '' : `; last error: ${cause.code}: ${cause.message}`}`
+    const text = `no answer within ${this.deadlineMs} ms${cause === null ? '' : `; last error: ${cause.code}: ${cause.message}`}`
     const hint = cause?.hint ?? 'Check that a majority of the members is running and reachable.'
     this.#giveUp(new BalsaError('DEADLINE', text, { hint, ...(cause === null ? {} : { cause }) }), text)
   }

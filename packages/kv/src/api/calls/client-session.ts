@@ -10,6 +10,8 @@ export class ClientSession {
   alive = true
   /** Whether a write has renewed the session since the keep-alive timer last fired. Set by each response to a write. */
   used = false
+  /** The cluster has renewed the session at this time or later. It is measured on a clock that counts suspensions of the machine. */
+  renewedMs = 0
 
   constructor(id: number, ttlMs: number) {
     this.id = id
@@ -23,6 +25,12 @@ export class ClientSession {
   /** How many sequence numbers have been assigned, counting from `firstUnanswered`. The cluster caches at most that many results. */
   get span(): number {
     return this.#next - this.#firstUnanswered
+  }
+
+  /** Records the response to a write. The time of sending counts, because a frozen process may read a response much later. */
+  renewedBy(sentMs: number): void {
+    this.used = true
+    this.renewedMs = Math.max(this.renewedMs, sentMs)
   }
 
   nextSequence(): number {

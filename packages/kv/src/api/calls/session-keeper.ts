@@ -1,13 +1,15 @@
-import { BalsaError, type Random, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Random, type Timer } from '@balsa/raft'
 import { encodeCommand } from '../../model/command.js'
 import { CLIENT_NONCE_BYTES } from '../../model/limits.js'
 import type { CallOptions } from '../store-types.js'
 import type { CommandResult } from '../../model/result.js'
+import { Suspensions } from '../../scheduling/suspensions.js'
 import type { StoreAnswer } from './backend.js'
 import { Call, type CallEnvironment, type CallOwner } from './call.js'
 import { ClientSession } from './client-session.js'
 
 export interface SessionKeeperHandlers {
+  /** `need` may return a session now. */
   onOpen(): void
   /** Opening a session has failed, and will not be retried. */
   onFailed(error: BalsaError): void
@@ -15,30 +17,43 @@ export interface SessionKeeperHandlers {
 
 /** A keep-alive is sent after a third of the TTL without a write response, so the session survives two lost keep-alives. */
 const KEEP_ALIVE_FRACTION = 3
+/** A running client renews its session within two keep-alive intervals. After that, the session may have expired. */
+const DOUBTFUL_AFTER = 2 / KEEP_ALIVE_FRACTION
 const CLOSE_DEADLINE_MS = 1000
 
 /** Opens a session when one is needed, keeps it alive and closes it. */
 export class SessionKeeper {
   readonly #environment: CallEnvironment
+  readonly #countingClock: Clock
   readonly #random: Random
   readonly #ttlMs: number
   readonly #handlers: SessionKeeperHandlers
   readonly #running = new Set<Call>()
   #session: ClientSession | null = null
+  /** The request that opens a session, or confirms the present one. */
   #opening: Call | null = null
   #keepAliveTimer: Timer | null = null
 
   constructor(environment: CallEnvironment, random: Random, ttlMs: number, handlers: SessionKeeperHandlers) {
     this.#environment = environment
+    this.#countingClock = new Suspensions(environment.clock).countingClock()
     this.#random = random
     this.#ttlMs = ttlMs
     this.#handlers = handlers
   }
 
-  /** Returns the open session. If there is none, starts opening one and returns null. */
-  need(): ClientSession | null {
-    if (this.#session !== null) return this.#session
-    if (this.#opening === null) this.#open()
+  /** The time on the clock by which sessions age. */
+  now(): number {
+    return this.#countingClock.now()
+  }
+
+  /** Returns the open session. If there is none, or it may have expired, asks the cluster and returns null. */
+  need(nowMs: number): ClientSession | null {
+    const session = this.#session
+    if (session !== null && nowMs - session.renewedMs <= DOUBTFUL_AFTER * session.ttlMs) return session
+    if (this.#opening !== null) return null
+    if (session === null) this.#open()
+    else this.#confirm(session)
     return null
   }
 
@@ -109,9 +124,26 @@ export class SessionKeeper {
       return
     }
     const session = new ClientSession(result.session, result.ttlMs)
+    session.renewedMs = this.now()
     this.#session = session
     this.#armKeepAlive(session)
     this.#handlers.onOpen()
+  }
+
+  /**
+   * Renews the session before a write uses it, as after the process was frozen. A write that had to be retried in an expired session would
+   * have an unknown outcome. A new session would not do: this one may be alive, and later writes could then overtake an abandoned one.
+   */
+  #confirm(session: ClientSession): void {
+    const done = (error: BalsaError | null): void => {
+      this.#opening = null
+      if (error?.code === 'SESSION_EXPIRED') this.expired(session)
+      else if (error !== null) return this.#handlers.onFailed(error)
+      session.renewedMs = this.now()
+      this.#handlers.onOpen()
+    }
+    const command = encodeCommand({ type: 'keepAlive', session: session.id })
+    this.#opening = this.#call(command, { deadlineMs: Number.POSITIVE_INFINITY }, () => done(null), done)
   }
 
   #armKeepAlive(session: ClientSession): void {
@@ -125,10 +157,11 @@ export class SessionKeeper {
 
   #keepAlive(session: ClientSession): void {
     const command = encodeCommand({ type: 'keepAlive', session: session.id })
+    const sentMs = this.now()
     this.#call(
       command,
       { deadlineMs: session.ttlMs / KEEP_ALIVE_FRACTION },
-      () => undefined,
+      () => (session.renewedMs = Math.max(session.renewedMs, sentMs)),
       (error) => {
         if (error.code === 'SESSION_EXPIRED') this.expired(session)
         // After other errors, the next keep-alive or write renews the session or learns that it has expired.

@@ -15,6 +15,7 @@
  * A full disk refuses only writes that add data. Such writes are failed if they block a delete, which may free space or release a lock.
  */
 import { type BalsaError, invariant } from '@balsa/raft'
+import { Pace, WriteWindow } from '@balsa/raft/internal'
 import { addsData } from '../../model/adds-data.js'
 import { encodeCommand, type WriteStamp } from '../../model/command.js'
 import { isKeyLease } from '../../model/lease-ids.js'
@@ -58,10 +59,13 @@ interface Write {
   stage: Stage
 }
 
+type Keeper = Pick<SessionKeeper, 'now' | 'need' | 'needNone' | 'lastError'>
+
 export class WriteQueue {
   readonly #environment: CallEnvironment
-  readonly #keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>
-  readonly #maxInFlight: number
+  readonly #keeper: Keeper
+  readonly #window: WriteWindow
+  readonly #pace: Pace
   readonly #waiting = new CallMap<Call, Write>()
   /** Whether `#waiting` is out of order, because a write with a lower number was appended. */
   #needsSorting = false
@@ -80,10 +84,11 @@ export class WriteQueue {
   /** When the first and the latest of the current series of NO_SPACE refusals arrived. */
   #fullDisk: { readonly sinceMs: number; heardMs: number } | null = null
 
-  constructor(environment: CallEnvironment, keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>, maxInFlight: number) {
+  constructor(environment: CallEnvironment, keeper: Keeper, maxInFlight: number) {
     this.#environment = environment
     this.#keeper = keeper
-    this.#maxInFlight = maxInFlight
+    this.#window = new WriteWindow(environment.clock, maxInFlight)
+    this.#pace = new Pace(environment.clock)
   }
 
   get size(): number {
@@ -99,6 +104,7 @@ export class WriteQueue {
   }
 
   add(call: Call, draft: Draft, bytes: number): void {
+    if (this.size === 0) this.#window.reset()
     // A put with a TTL may have reserved a position and be waiting for this lease grant. The grant goes first, or the two would deadlock.
     const isPreparation = this.#reserved.size > 0 && draft.type === 'leaseGrant' && isKeyLease(draft.lease)
     const number = isPreparation ? 0 : (this.#filling ?? this.#nextNumber++)
@@ -135,6 +141,13 @@ export class WriteQueue {
     return write.bytes
   }
 
+  /** Measures a write that was sent and has been removed. Returns the waiting writes that cannot finish in time. */
+  turnEnded({ deadlineMs, stamp }: Call, begunMs: number, isAnswered: boolean): readonly Call[] {
+    const turn = { begunMs, deadlineMs, responsesBefore: stamp?.responsesBefore ?? 0 }
+    this.#window.ended(turn, isAnswered)
+    return this.#pace.turnEnded(turn, isAnswered, this.#waiting)
+  }
+
   /** Moves a write back to the waiting queue, after its session expired without applying it. */
   requeue(call: Call): void {
     const write = this.#inFlight.remove(call)
@@ -169,7 +182,8 @@ export class WriteQueue {
   pump(hasProgressed = false): void {
     if (this.#retrying > 0) this.#release(hasProgressed ? RETRIES_PER_RESULT : 0)
     if (this.#retrying > 0 || this.#waiting.size === 0) return
-    const session = this.#keeper.need()
+    const sentMs = this.#keeper.now()
+    const session = this.#keeper.need(sentMs)
     if (session === null) return
     if (this.#inFlight.size === 0) this.#beginBatch(session)
     if (session !== this.#batch?.session || this.#batch.state === 'closed') return
@@ -178,13 +192,13 @@ export class WriteQueue {
     const [firstReserved = Number.POSITIVE_INFINITY] = this.#reserved
     for (let next = this.#waiting.first; next !== null; next = this.#waiting.first) {
       const { key: call, value: write } = next
-      if (write.number > firstReserved || this.#inFlight.size >= this.#maxInFlight || session.span >= MAX_SESSION_RESULTS) break
+      if (write.number > firstReserved || this.#inFlight.size >= this.#window.size || session.span >= MAX_SESSION_RESULTS) break
       this.#waiting.remove(call)
       this.#inFlight.add(call, write)
       invariant(call.stamp === null, 'a write has one sequence number at a time')
       this.#setStage(write, 'sent')
       const sequence = session.nextSequence()
-      call.stamp = { session, sequence }
+      call.stamp = { session, sequence, sentMs, responsesBefore: this.#window.responses }
       call.begin(this.#request(write, session, sequence))
     }
   }

@@ -22,26 +22,43 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean
 
 /** One deadline and one signal for all requests and pauses of a call. */
 export class Budget {
+  readonly totalMs: number
+  readonly startMs: number
   readonly #environment: ConvenienceEnvironment
   readonly #call: string
   readonly #signal: AbortSignal | undefined
-  readonly #totalMs: number
-  readonly #startMs: number
   #retries = 0
 
   constructor(environment: ConvenienceEnvironment, call: string, { signal, deadlineMs = environment.defaultDeadlineMs }: CallOptions) {
     this.#environment = environment
     this.#call = call
     this.#signal = signal
-    this.#totalMs = positive(deadlineMs, 'deadlineMs')
-    this.#startMs = environment.clock.now()
+    this.totalMs = positive(deadlineMs, 'deadlineMs')
+    this.startMs = environment.clock.now()
+  }
+
+  get hasTime(): boolean {
+    return this.#leftMs > 0
+  }
+
+  get #leftMs(): number {
+    return Math.ceil(this.startMs + this.totalMs - this.#environment.clock.now())
   }
 
   /** The options for the next request. Throws DEADLINE if no time is left. */
   remaining(): CallOptions {
-    const deadlineMs = Math.ceil(this.#startMs + this.#totalMs - this.#environment.clock.now())
-    if (deadlineMs > 0) return this.#signal === undefined ? { deadlineMs } : { deadlineMs, signal: this.#signal }
-    throw new BalsaError('DEADLINE', `${this.#call} did not finish within ${this.#totalMs} ms (${this.#retries} retries)`, {
+    const deadlineMs = this.#leftMs
+    if (deadlineMs <= 0) throw this.#spent()
+    return this.#signal === undefined ? { deadlineMs } : { deadlineMs, signal: this.#signal }
+  }
+
+  /** Returns the error to report. The last step of a spent budget knows only its own few milliseconds, and not the conflicts. */
+  explain(error: unknown): unknown {
+    return hasCode(error, 'DEADLINE') && !this.hasTime ? this.#spent() : error
+  }
+
+  #spent(): BalsaError {
+    return new BalsaError('DEADLINE', `${this.#call} did not finish within ${this.totalMs} ms (${this.#retries} retries)`, {
       hint: 'Raise deadlineMs, or reduce the number of clients that write this key.',
     })
   }
@@ -54,15 +71,26 @@ export class Budget {
 
   /** Waits for work that sends no request. Rejects with DEADLINE or ABORTED if the budget ends first. */
   async wait<Result>(work: (waiting: Waiting) => Result | Promise<Result>): Promise<Result> {
-    const waiting = new Waiting(this.#environment.clock, this.#call, this.remaining())
+    let end = (_: BalsaError): void => undefined
+    const waiting: Waiting = this.limits(() => end(waiting.error))
     try {
       return await new Promise<Result>((resolve, reject) => {
-        if (waiting.signal.aborted) throw waiting.error
-        waiting.signal.addEventListener('abort', () => reject(waiting.error))
+        end = reject
         Promise.resolve(work(waiting)).then(resolve, reject)
       })
     } finally {
       waiting.close()
     }
+  }
+
+  /** Calls `onEnd` when the budget ends, until the result is closed. Throws DEADLINE or ABORTED if it has ended. */
+  limits(onEnd: () => void): Waiting {
+    const waiting = new Waiting(this.#environment.clock, this.#call, this.remaining())
+    if (waiting.isOver) {
+      waiting.close()
+      throw waiting.error
+    }
+    waiting.signal.addEventListener('abort', onEnd)
+    return waiting
   }
 }

@@ -14,7 +14,7 @@ import type { JsonStore, ManyUpdater, Namespace, UpdateOptions } from './types.j
 import { compareBytes } from '../../backend/byte-string.js'
 import { stringify } from '../../model/json.js'
 import { isInternal } from './internal-keys.js'
-import { checkUpdater, type EntriesUpdater } from './update-many.js'
+import { checkUpdater, type EntriesUpdater } from './update-attempt.js'
 
 const ALL = { prefix: '' }
 

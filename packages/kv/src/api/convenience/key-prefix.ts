@@ -8,6 +8,7 @@ import {
   type Transaction,
   type WatchEvent,
 } from '../store-types.js'
+import { copyEntry } from './predicted-entry.js'
 
 const isOpenEnd = (end: Uint8Array): boolean => end.length === 1 && end[0] === 0
 
@@ -78,9 +79,7 @@ export class KeyPrefix extends BytePrefix {
 
   /** Strips the prefix from the key of a KeyValue. Returns null and plain metadata unchanged. */
   entry<Entry>(entry: Entry): Entry {
-    return entry instanceof KeyValue
-      ? (new KeyValue(this.strip(entry.key), entry.value, entry, entry.revision, entry.ageMs) as Entry)
-      : entry
+    return entry instanceof KeyValue ? (copyEntry(entry, this.strip(entry.key), entry.value) as Entry) : entry
   }
 
   entries<Result extends { readonly entries: readonly KeyValue[] }>(result: Result): Result {

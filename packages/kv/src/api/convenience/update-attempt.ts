@@ -1,0 +1,144 @@
+/** The steps of one attempt of `update` or `updateMany`: read the keys, run the function, and write unless a key has changed. */
+import { bytesEqual } from '../../backend/byte-string.js'
+import { refusalError } from '../../model/refusal-error.js'
+import { describeValue, invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
+import { unexpectedResponse } from '../calls/transactions.js'
+import { type BytesLike, type Condition, type Fence, KeyValue, type Operation } from '../store-types.js'
+import type { Budget, ConvenienceEnvironment } from './budget.js'
+import { getMany } from './get-many.js'
+import type { Store } from './types.js'
+
+export type EntriesUpdater = Parameters<Store['updateMany']>[1]
+
+export function checkUpdater(updater: unknown): void {
+  if (typeof updater !== 'function') throw invalid(`updateMany: the second argument must be a function, not ${typeof updater}`)
+}
+
+export type Entries = (KeyValue | null)[]
+
+export interface Update {
+  readonly keys: readonly Uint8Array[]
+  /** The keys as byte strings. */
+  readonly names: readonly string[]
+  readonly updater: EntriesUpdater
+  readonly budget: Budget
+  readonly fence: Fence | undefined
+  /** The TTL of each written key that the updater gives none. */
+  readonly ttlMs: number | undefined
+}
+
+/** What a function saw of a key: the entry that was read, or the value that an earlier update is writing (null for a delete). */
+export type Seen = { readonly entry: KeyValue | null } | { readonly predicted: Uint8Array | null }
+
+/** What a function asks for. */
+export interface Changes {
+  /** Null deletes a key, and undefined leaves it. */
+  readonly values: readonly (Uint8Array | null | undefined)[]
+  /** The TTLs given with `expire`, by the key's index. */
+  readonly ttls: ReadonlyMap<number, number>
+  readonly added: readonly Operation[]
+}
+
+export const isEmpty = ({ values, added }: Changes): boolean => added.length === 0 && values.every((value) => value === undefined)
+
+/** Returns the resulting entries, or null after a conflict. */
+export async function tryUpdate(environment: ConvenienceEnvironment, update: Update): Promise<Entries | null> {
+  const entries = await readKeys(environment, update.keys, update.budget)
+  const changes = await update.budget.wait(() => runUpdater(update, entries))
+  if (isEmpty(changes)) return entries
+  const seen = entries.map((entry) => ({ entry }))
+  const written = await writeChanges(environment, update, seen, changes)
+  return written && withWritten(entries, written)
+}
+
+export async function readKeys(environment: ConvenienceEnvironment, keys: readonly Uint8Array[], budget: Budget): Promise<Entries> {
+  const [key] = keys
+  if (key === undefined || keys.length > 1) return getMany(environment, keys, budget.remaining())
+  return [await environment.store.get(key, budget.remaining())]
+}
+
+/** Returns the new entries by the keys' indexes, or null after a conflict. */
+export async function writeChanges(
+  { store }: ConvenienceEnvironment,
+  { keys, budget, fence, ttlMs: commonTtlMs }: Update,
+  seen: readonly Seen[],
+  { values, ttls, added }: Changes,
+): Promise<Map<number, KeyValue | null> | null> {
+  const writes = keys.flatMap((key, at) => (values[at] === undefined ? [] : [{ key, at, value: values[at] }]))
+  const operations = writes.map(({ key, at, value }): Operation => {
+    if (value === null) return { type: 'delete', key }
+    const ttlMs = ttls.get(at) ?? commonTtlMs
+    return { type: 'put', key, value, ...(ttlMs === undefined ? { lease: exists(seen[at] as Seen) ? 'keep' : 0n } : { ttlMs }) }
+  })
+  const fences = fence === undefined ? [] : [{ key: fence.key, createRevision: fence.createRevision }]
+  const { succeeded, results, revision } = await store.transaction(
+    {
+      compare: [...fences, ...keys.map((key, at) => isStill(key, seen[at] as Seen))],
+      success: [...operations, ...added],
+      failure: fences.map(({ key }) => ({ type: 'range', key, keysOnly: true })),
+    },
+    budget.remaining(),
+  )
+  if (!succeeded) {
+    if (results[0]?.type === 'range' && results[0].entries[0]?.createRevision !== fence?.createRevision) throw refusalError('FENCED')
+    return null
+  }
+  const written = new Map<number, KeyValue | null>()
+  for (const [place, { key, at, value }] of writes.entries()) {
+    const result = results[place]
+    if (value === null) written.set(at, null)
+    else if (result?.type === 'put') written.set(at, new KeyValue(key, value, result, revision))
+    else throw unexpectedResponse(result?.type ?? 'no result')
+  }
+  return written
+}
+
+export const withWritten = (entries: Entries, written: ReadonlyMap<number, KeyValue | null>): Entries =>
+  entries.map((entry, at) => (written.has(at) ? (written.get(at) ?? null) : entry))
+
+const exists = (seen: Seen): boolean => ('entry' in seen ? seen.entry : seen.predicted) !== null
+
+/** The condition that the key is as the function saw it. A comparison of values fails for a missing key. */
+function isStill(key: Uint8Array, seen: Seen): Condition {
+  if ('entry' in seen) return { key, modRevision: seen.entry?.modRevision ?? 0 }
+  return seen.predicted === null ? { key, modRevision: 0 } : { key, value: seen.predicted }
+}
+
+export async function runUpdater({ keys, updater }: Update, entries: Readonly<Entries>): Promise<Changes> {
+  const added: Operation[] = []
+  const deleted = new Set<number>()
+  const ttls = new Map<number, number>()
+  let hasReturned = false
+  const requireRunning = (): void => {
+    if (hasReturned) throw invalid('updateMany: the transaction was used after its updater had returned')
+  }
+  const indexOf = (given: BytesLike, method: string): number => {
+    requireRunning()
+    const key = toKey(given)
+    const at = keys.findIndex((each) => bytesEqual(each, key))
+    if (at < 0) throw invalid(`updateMany: ${method} takes one of the updated keys`)
+    return at
+  }
+  const returned = await updater([...entries], {
+    add(...operations) {
+      requireRunning()
+      added.push(...operations)
+    },
+    delete: (key) => void deleted.add(indexOf(key, 'delete')),
+    expire: (key, ttlMs) => void ttls.set(indexOf(key, 'expire'), toNumber(ttlMs, 'ttlMs', 1)),
+  })
+  hasReturned = true
+  const found: unknown = returned
+  if (found !== undefined && !(Array.isArray(found) && found.length === keys.length)) {
+    const given = Array.isArray(found) ? found.length : describeValue(found)
+    throw invalid(`updateMany: the updater must return undefined or an array of ${keys.length} values, not ${given}`)
+  }
+  const values = keys.map((_, at) => {
+    const value = returned?.[at]
+    if (value === null || (value === undefined && deleted.has(at))) return null
+    if (value === undefined) return ttls.has(at) ? entries[at]?.value : undefined
+    if (deleted.has(at)) throw invalid(`updateMany: the key at index ${at} is both deleted and given a value`)
+    return toBytes(value, 'value')
+  })
+  return { values, ttls, added }
+}

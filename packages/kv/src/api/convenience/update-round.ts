@@ -1,0 +1,129 @@
+/**
+ * Runs several updates of a busy key on one read, so that the key changes more than once per round trip.
+ *
+ * The functions run in order. Each sees what the earlier ones have returned, and its write is sent without waiting for theirs. Every
+ * write is a transaction of its own, whose conditions hold only if its keys have the values that its function saw. So no update depends on
+ * the outcome of another.
+ *
+ * Only that transaction confirms a predicted value. If a function fails on such a value, reads its revisions, or does not replace it, the
+ * round ends, and the function runs again at the start of the next.
+ */
+import { BalsaError } from '@balsa/raft'
+import type { KeyValue } from '../store-types.js'
+import type { ConvenienceEnvironment } from './budget.js'
+import { copyEntry, predictedEntry } from './predicted-entry.js'
+import { type Changes, type Entries, isEmpty, readKeys, runUpdater, type Seen, withWritten, writeChanges } from './update-attempt.js'
+import type { WaitingUpdate } from './waiting-update.js'
+
+/** A transaction's condition repeats each predicted value, so the round ends at a larger one. */
+const MAX_PREDICTED_BYTES = 64 * 1024
+
+/** Resolves when every update has settled or waits again. Never rejects. */
+export async function runRound(environment: ConvenienceEnvironment, updates: readonly WaitingUpdate[]): Promise<void> {
+  const [first] = updates
+  if (first !== undefined) await new Round(environment, first).run(updates)
+}
+
+class Round {
+  readonly #environment: ConvenienceEnvironment
+  readonly #first: WaitingUpdate
+  /** What the next function sees, by key. */
+  readonly #keys = new Map<string, Seen>()
+  readonly #writes: Promise<void>[] = []
+  /** Whether further functions would run in vain. */
+  #isOver = false
+  #hasLostKey = false
+
+  constructor(environment: ConvenienceEnvironment, first: WaitingUpdate) {
+    this.#environment = environment
+    this.#first = first
+  }
+
+  async run(updates: readonly WaitingUpdate[]): Promise<void> {
+    const { clock } = this.#environment
+    const startMs = clock.now()
+    this.#first.begunMs = startMs
+    await this.#read(updates)
+    const readMs = clock.now() - startMs
+    for (const waiting of updates) {
+      if (this.#isOver) break
+      if (waiting.isSettled) continue
+      waiting.begunMs ??= clock.now() - readMs
+      await this.#turn(waiting)
+    }
+    await Promise.all(this.#writes)
+    // Another process has written the key. An update whose budget ends meanwhile fails by itself.
+    if (this.#hasLostKey) await this.#first.update.budget.backOff().catch(() => undefined)
+  }
+
+  async #read(updates: readonly WaitingUpdate[]): Promise<void> {
+    const first = this.#first
+    const keys = new Map(updates.flatMap(({ update }) => update.names.map((name, at) => [name, update.keys[at] as Uint8Array] as const)))
+    try {
+      const entries = await readKeys(this.#environment, [...keys.values()], first.update.budget)
+      for (const [at, name] of [...keys.keys()].entries()) this.#keys.set(name, { entry: entries[at] ?? null })
+    } catch (error) {
+      this.#isOver = true
+      if (updates.length === 1) return first.fail(error)
+      // The error may concern another update, such as one that lacks a permission.
+      first.runsAlone = true
+      first.waitAgain()
+    }
+  }
+
+  async #turn(waiting: WaitingUpdate): Promise<void> {
+    const { update } = waiting
+    const seen = update.names.map((name) => this.#keys.get(name) as Seen)
+    const run = { hasMisread: false }
+    const entries = seen.map((one, at) => entryOf(update.keys[at] as Uint8Array, one, () => (run.hasMisread = true)))
+    let changes: Changes
+    try {
+      // The race ends the wait for a function that outlasts its deadline.
+      changes = await Promise.race([runUpdater(update, entries), waiting.result as Promise<never>])
+    } catch (error) {
+      return seen.some(isPredicted) && !waiting.isSettled ? this.#repeat(waiting) : waiting.fail(error)
+    }
+    if (waiting.isSettled) return
+    if (run.hasMisread || seen.some((one, at) => isPredicted(one) && changes.values[at] === undefined)) return this.#repeat(waiting)
+    if (isEmpty(changes)) return waiting.succeed(entries)
+    this.#predict(update.names, changes)
+    this.#writes.push(this.#write(waiting, seen, entries, changes))
+  }
+
+  #predict(names: readonly string[], { values }: Changes): void {
+    for (const [at, name] of names.entries()) {
+      const value = values[at]
+      if (value === undefined) continue
+      if (value !== null && value.length > MAX_PREDICTED_BYTES) this.#isOver = true
+      else this.#keys.set(name, { predicted: value === null ? null : new Uint8Array(value) })
+    }
+  }
+
+  async #write(waiting: WaitingUpdate, seen: readonly Seen[], entries: Entries, changes: Changes): Promise<void> {
+    waiting.startWrite()
+    try {
+      const written = await writeChanges(this.#environment, waiting.update, seen, changes)
+      if (written !== null) return waiting.succeed(withWritten(entries, written))
+      this.#hasLostKey ||= waiting === this.#first
+      this.#repeat(waiting)
+    } catch (error) {
+      this.#isOver = true
+      // A refusal may be due to the prediction, for example if its conditions make the transaction too large.
+      if (seen.some(isPredicted) && error instanceof BalsaError && error.family === 'refused') this.#repeat(waiting)
+      else waiting.fail(error)
+    }
+  }
+
+  #repeat(waiting: WaitingUpdate): void {
+    this.#isOver = true
+    waiting.waitAgain()
+  }
+}
+
+const isPredicted = (seen: Seen): boolean => 'predicted' in seen
+
+/** Copies the bytes, because a function may change those of its entries. */
+function entryOf(key: Uint8Array, seen: Seen, onMisread: () => void): KeyValue | null {
+  if ('predicted' in seen) return seen.predicted && predictedEntry(new Uint8Array(key), new Uint8Array(seen.predicted), onMisread)
+  return seen.entry && copyEntry(seen.entry, new Uint8Array(key), new Uint8Array(seen.entry.value))
+}
