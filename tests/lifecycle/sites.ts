@@ -27,6 +27,9 @@ export interface Node {
 export interface Start {
   /** Addresses that differ from the usual member list. */
   readonly members?: Readonly<Record<string, string>>
+  /** Listens here, so that the member's address leads nowhere, as with a stale DNS record. */
+  readonly listen?: string
+  readonly clusterToken?: string
   /** Shortens the open timeout, for entry points that would otherwise wait for a majority. */
   readonly givesUp?: boolean
   readonly single?: boolean
@@ -111,14 +114,16 @@ interface Options extends Start {
 const TIMEOUT_MS = 60_000
 const core = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 }
 const scrape = async (address: string) => (await fetch(`http://${address}/metrics`)).text()
-const clusterOf = ({ id, members, join = false, replaceLostDisk = false, waitForDataDirMs = 0, waitForAllMembersMs, signal }: Options) => ({
+const clusterOf = ({ id, members, join = false, replaceLostDisk = false, waitForDataDirMs = 0, ...optional }: Options) => ({
   id,
   members,
   join,
   replaceLostDisk,
   waitForDataDirMs,
-  ...(waitForAllMembersMs === undefined ? {} : { waitForAllMembersMs }),
-  ...(signal === undefined ? {} : { signal }),
+  ...(optional.waitForAllMembersMs === undefined ? {} : { waitForAllMembersMs: optional.waitForAllMembersMs }),
+  ...(optional.signal === undefined ? {} : { signal: optional.signal }),
+  ...(optional.listen === undefined ? {} : { listen: optional.listen }),
+  ...(optional.clusterToken === undefined ? {} : { clusterToken: optional.clusterToken }),
 })
 
 export const ENTRY_POINTS = {
@@ -131,6 +136,8 @@ export const ENTRY_POINTS = {
     logger,
     join,
     replaceLostDisk,
+    listen,
+    clusterToken,
     waitForAllMembersMs: waitMs,
   }: Options): Promise<Node> {
     const flags = {
@@ -140,7 +147,9 @@ export const ENTRY_POINTS = {
       'initial-cluster-state': join === true ? 'existing' : 'new',
       ...(waitMs === undefined ? {} : { 'wait-for-all-members': waitMs === Infinity ? 'forever' : `${waitMs}ms` }),
       'replace-lost-disk': replaceLostDisk === true,
-      'listen-peer-urls': `http://${members[id]}`,
+      ...(clusterToken === undefined ? {} : { 'initial-cluster-token': clusterToken }),
+      'initial-advertise-peer-urls': `http://${members[id]}`,
+      'listen-peer-urls': `http://${listen ?? members[id]}`,
       'listen-client-urls': `http://${clientAddress}`,
     }
     const config = parseConfig(

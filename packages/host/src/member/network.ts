@@ -4,7 +4,7 @@ import { entryOf, type MemberNames, type MemberNetwork, type MemberPorts, type T
 import { TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
 import { type FormerAddresses, formerAddresses } from './former-addresses.js'
 import { aloneAfterMs } from './own-directory.js'
-import { emptyJson, type PeerAccess, viewJson } from './peer-probes.js'
+import { emptyJson, type PeerAccess, PROBE_TIMEOUT_MS, probePeer, probesOn, viewJson } from './peer-probes.js'
 import type { Place } from './place.js'
 
 interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'fileSystem' | 'clock' | 'random' | 'crc32' | 'logger'> {
@@ -18,14 +18,18 @@ interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'fileSystem' | 'cl
   onTransport?(transport: MemberTransport): void
 }
 
-export const networkOf = (plan: NetworkPlan): MemberNetwork => ({
-  aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, plan.address),
-  createTransport(parts) {
-    const transport = new MemberTransport(plan, parts)
-    plan.onTransport?.(transport)
-    return transport
-  },
-})
+export function networkOf(plan: NetworkPlan): MemberNetwork {
+  const { getMembers } = probesOn(plan.access)
+  return {
+    aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, plan.address),
+    probe: (address) => probePeer(getMembers(address, PROBE_TIMEOUT_MS)),
+    createTransport(parts) {
+      const transport = new MemberTransport(plan, parts)
+      plan.onTransport?.(transport)
+      return transport
+    },
+  }
+}
 
 /** Dials no former address, and stays silent while a new cluster waits for all its members. */
 export class MemberTransport extends TcpTransport {
@@ -59,6 +63,7 @@ export class MemberTransport extends TcpTransport {
       alsoListen: more.map((at) => ({ at, sockets: port.socketsFor(at) })),
       peerAddress: () => plan.address,
       mayDial: (id, address) => this.#former?.entries.has(entryOf({ id, address })) !== true,
+      sharesPlaceWith: (id) => this.#sharesPlaceWith(id),
     })
     this.#plan = plan
     this.#hints = addressHints
@@ -77,6 +82,14 @@ export class MemberTransport extends TcpTransport {
       (isOver) => isOver && (this.#state = 'open'),
       (error: BalsaError) => this.#state !== 'closed' && handlers.onExpelled?.(error),
     )
+  }
+
+  /** A member that its log does not list yet cannot tell whom it replaces, and assumes that it is this one. */
+  #sharesPlaceWith(id: MemberId): boolean {
+    const [members, removed = []] = this.#logged
+    const own = members.find((member) => member.id === this.#identity.memberId)
+    const other = members.find((member) => member.id === id)
+    return own === undefined || removed.includes(id) || other?.address === own.address
   }
 
   /** Like `clientAddressOf`, but null if the configuration's client address must not be used instead: clients would reach the original. */

@@ -19,6 +19,7 @@ import {
   type RefusalCode,
   type Timer,
 } from '@balsa/raft'
+import { encodeDialRequest, hasRule, mayRequestDial } from '@balsa/raft/internal'
 import type { PeerContext } from './peer-context.js'
 
 /** The most that an unauthenticated peer can make this member buffer. */
@@ -33,6 +34,10 @@ const MAX_UNREAD_BYTES = 64 * 1024
 export interface AcceptorHandlers {
   /** Returns why this peer is refused, or null. `isFor` tells whether the peer has authenticated as a given host. */
   refusalOf(hello: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null
+  /** Whether this member replaces the member `id`, or is being replaced by it. Peers then dial both at one address. */
+  sharesPlaceWith?(id: MemberId): boolean
+  /** Takes over a connection that the peer has opened for this member's messages. */
+  onReversed?(connection: PeerAcceptor, socket: Socket, hello: PeerHello): void
   /** Called when the hello is accepted, before any of the peer's messages. */
   onAccepted(connection: PeerAcceptor, hello: PeerHello): void
   onMessage(from: MemberId, message: Uint8Array): void
@@ -84,6 +89,13 @@ export class PeerAcceptor {
   /** The highest cluster version that the peer announced; 0 until the handshake. */
   get version(): number {
     return this.#version
+  }
+
+  /** Asks the peer to open a connection for this member's messages in `lane`, unless its cluster version has no such request. */
+  requestDial(lane: Lane): void {
+    const { versions, crc32 } = this.#context
+    if (this.#ended || !mayRequestDial(Math.min(this.#version, versions.max)) || this.#socket.writableLength > MAX_UNREAD_BYTES) return
+    this.#socket.write(encodeFrame(encodeDialRequest(lane), crc32))
   }
 
   destroy(): void {
@@ -162,8 +174,9 @@ export class PeerAcceptor {
     if (frame.type !== 'hello') throw new BalsaError('MALFORMED', `malformed handshake: a ${frame.type} before the hello`)
     const { hello } = frame
     const refusal = this.#refusalOf(hello)
-    if (refusal?.code === 'CLUSTER_MISMATCH') this.#context.onForeignHello?.(hello)
+    if (hello.clusterId !== this.#context.identity.clusterId) this.#context.onForeignHello?.(hello)
     if (refusal !== null) return this.#refuse(refusal, hello.memberId)
+    if (frame.isReverse === true) return this.#handOver(hello)
     const known = this.#context.memory.meet(hello.memberId, hello.incarnation)
     if (typeof known === 'number') return this.#verifyIncarnation(hello, known)
     // The ID of a new peer's data directory must be durable before anything relies on it, so stop reading until it is.
@@ -185,6 +198,15 @@ export class PeerAcceptor {
         )
       },
     )
+  }
+
+  /** The link that takes the connection verifies the peer's data directory in its own handshake. */
+  #handOver(hello: PeerHello): void {
+    this.#ended = true
+    this.#timer?.cancel()
+    this.#timer = null
+    if (this.#handlers.onReversed === undefined) this.destroy()
+    else this.#handlers.onReversed(this, this.#socket, hello)
   }
 
   #verifyIncarnation(hello: PeerHello, known: number): void {
@@ -212,11 +234,18 @@ export class PeerAcceptor {
     if (hello.clusterId !== clusterId)
       return refusal('CLUSTER_MISMATCH', `cluster ${formatId(clusterId)}`, `cluster ${formatId(hello.clusterId)}`)
     if (commonVersion(this.#context.versions, hello.protocol) === null) return this.#versionRefusal(hello)
+    if (this.#isForOtherSideOfReplacement(hello))
+      return refusal('MEMBER_UNKNOWN', 'the same place during a replacement', `expected member ${formatId(hello.expectedPeer)}`)
     if (hello.memberId === memberId)
       return refusal('IDENTITY_MISMATCH', `member id ${formatId(memberId)} itself`, `member ${formatId(hello.memberId)}`)
     if (hello.expectedPeer !== memberId)
       return refusal('IDENTITY_MISMATCH', `member id ${formatId(memberId)}`, `expected member ${formatId(hello.expectedPeer)}`)
     return this.#handlers.refusalOf(hello, (host) => this.#context.sockets.isFor(this.#socket, host))
+  }
+
+  #isForOtherSideOfReplacement({ expectedPeer, protocol }: PeerHello): boolean {
+    const isForOther = expectedPeer !== this.#context.identity.memberId
+    return isForOther && hasRule(protocol.max, 'replacementRefusals') && this.#handlers.sharesPlaceWith?.(expectedPeer) === true
   }
 
   /** Builds a VERSION_MISMATCH refusal. The advice is appended to `theirs`, because release 0.1.0 prints only `ours` and `theirs`. */

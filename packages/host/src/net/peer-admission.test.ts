@@ -203,7 +203,7 @@ describe('a peer that is not in the configuration', () => {
 })
 
 describe('a member whose address has changed', () => {
-  it('dials a moved member at its advertised address until the configuration changes', async () => {
+  it('dials a moved member at its advertised address, and at its configured one once that fails', async () => {
     const a = await start(one)
     const b = await start(two)
     a.transport.setPeers([member(two, '127.0.0.1:1')])
@@ -221,7 +221,17 @@ describe('a member whose address has changed', () => {
     expect(a.states).toEqual(states)
     const moved = await bench.fakePeer()
     a.transport.setPeers([member(two, moved.address)])
+    await b.transport.close()
     await until(() => moved.accepted.size === 2 || a.events.some(({ type }) => type === 'refused'), 'the newer address')
+  })
+
+  it('keeps the advertised address when a snapshot brings an older configuration', async () => {
+    const [a, b] = [await start(one), await start(two)]
+    for (const node of [a, b]) node.transport.setPeers([member(one, a.address), member(two, b.address)])
+    await until(() => a.transport.peerVersion(two) !== null && b.transport.peerVersion(one) !== null, 'connections')
+    b.transport.setPeers([member(one, '127.0.0.1:1')])
+    expect(b.transport.peerAddressOf(one)).toBe(a.address)
+    expect(b.transport.peerVersion(one)).not.toBeNull()
   })
 
   it('finds a member through address hints when the whole cluster has moved', async () => {

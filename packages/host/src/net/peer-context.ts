@@ -91,6 +91,8 @@ export interface PeerContext {
   readonly peerAddress: () => string
   /** This member's advertised client address, to which peers redirect clients. */
   readonly clientAddress: () => string
+  /** A hash of the cluster token that this member states, if any. */
+  readonly tokenId?: number | undefined
   readonly clock: Clock
   readonly random: Random
   readonly crc32: Crc32

@@ -14,18 +14,21 @@ import {
   messageOf,
   PEER_MAGIC,
   PeerFrame,
+  type PeerHello,
   type PeerWelcome,
   refusalError,
   reuseMessage,
   type Timer,
   writeFrame,
 } from '@balsa/raft'
+import { decodeDialRequest, mayRequestDial } from '@balsa/raft/internal'
 import { type HostPort, parseAddress } from './address.js'
 import { FRAME_OVERHEAD_BYTES, MessageQueue } from './message-queue.js'
 import type { PeerContext } from './peer-context.js'
 import { socketFailure } from './socket-failure.js'
+import type { ConnectTarget } from './sockets.js'
 
-/** The size limit for frames from the accepting side, which sends only a welcome, a refusal with two short texts, and pongs. */
+/** The size limit for frames from the accepting side, which sends only a welcome, a refusal with two short texts, pongs and dial requests. */
 const MAX_ANSWER_BYTES = 2048
 /** Messages up to this size are copied into one buffer, which is cheaper to send than several. Larger ones are sent without a copy. */
 const COPY_LIMIT_BYTES = 32 * 1024
@@ -33,6 +36,8 @@ const MAX_BATCH_BYTES = 256 * 1024
 const PING_INTERVAL_MS = 1000
 /** A connection that lasts this long resets the backoff. */
 const STABLE_MS = 1000
+/** The head start of a link's own dial, after which it asks the peer to dial. A dial to an outdated address may hang for seconds. */
+const DIAL_REQUEST_AFTER_MS = 200
 
 /**
  * - `idle`: no connection is needed.
@@ -58,7 +63,15 @@ function takeFrames(): Buffer {
   return frames
 }
 
-/** The outgoing link to one peer on one lane: a send queue, and at most one connection. */
+export interface LinkHandlers {
+  onUp(up: boolean): void
+  /** Asks the peer to open a connection for this link, which then arrives at `adopt`. Does nothing if the peer cannot be asked. */
+  requestDial(): void
+  /** The peer, which this link has reached at `target`, asks for a connection. `hello` introduces it. */
+  onDialRequest(target: ConnectTarget, hello: PeerHello): void
+}
+
+/** The outgoing link to one peer on one lane: a send queue, and at most one connection, which either side may have opened. */
 export class PeerLink {
   readonly #context: PeerContext
   readonly #peer: MemberId
@@ -66,14 +79,18 @@ export class PeerLink {
   #addresses: readonly string[]
   #address: string
   readonly #lane: Lane
-  readonly #onUp: (up: boolean) => void
+  readonly #handlers: LinkHandlers
   readonly #queue = new MessageQueue()
   #state: LinkState = 'idle'
   #socket: Socket | null = null
+  /** Where this side has dialed the current connection. Null if the peer has opened it. */
+  #target: ConnectTarget | null = null
   #decoder: FrameDecoder | null = null
   /** The handshake timeout while connecting, or the backoff timer while waiting. */
   #timer: Timer | null = null
   #watch: Timer | null = null
+  /** The wait before a dial request. It outlasts the attempt that started it, which may fail at once. */
+  #requestTimer: Timer | null = null
   /** The cluster version agreed in the last handshake. */
   #version = 0
   /** The highest cluster version that any message queued since the last handshake requires. */
@@ -86,13 +103,13 @@ export class PeerLink {
   #pingInFlight = false
   #flushScheduled = false
 
-  constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, onUp: (up: boolean) => void) {
+  constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, handlers: LinkHandlers) {
     this.#context = context
     this.#peer = peer
     this.#addresses = addresses
     this.#address = addresses[0] ?? ''
     this.#lane = lane
-    this.#onUp = onUp
+    this.#handlers = handlers
     // Snapshots are rare, so their lane connects only when the first chunk is queued.
     if (this.#eager) this.#dial()
   }
@@ -108,7 +125,7 @@ export class PeerLink {
     this.#failures = 0
     this.#malformed = 0
     this.#state = 'idle'
-    if (wasOpen) this.#onUp(false)
+    if (wasOpen) this.#handlers.onUp(false)
     if (!wasIdle || this.#queue.length > 0) this.#dial()
   }
 
@@ -146,13 +163,24 @@ export class PeerLink {
   /** Ends the backoff early, because the peer has just connected to this member and so is alive. */
   wake(): void {
     if (this.#state === 'waiting') this.#endWaiting()
+    else if (this.#state === 'connecting') this.#requestDialSoon()
+  }
+
+  /** Uses a connection that the peer has opened on request, in place of any attempt in progress. Closes it if the link needs none. */
+  adopt(socket: Socket): void {
+    if (this.#state === 'open' || this.#state === 'closed') return void socket.destroy()
+    this.#release()
+    this.#beginAttempt()
+    this.#attach(socket)
+    this.#sendHello(socket)
   }
 
   close(): void {
     const wasOpen = this.#state === 'open'
     this.#state = 'closed'
     this.#release()
-    if (wasOpen) this.#onUp(false)
+    this.#cancelDialRequest()
+    if (wasOpen) this.#handlers.onUp(false)
   }
 
   /**
@@ -174,14 +202,12 @@ export class PeerLink {
   }
 
   #dial(): void {
+    this.#requestDialSoon()
     // Without an address, wait for `setAddresses`.
-    this.#state = this.#addresses.length === 0 ? 'waiting' : 'connecting'
-    if (this.#state === 'waiting') return
-    this.#attempt += 1
-    const attempt = this.#attempt
+    if (this.#addresses.length === 0) return void (this.#state = 'waiting')
+    const attempt = this.#beginAttempt()
     this.#address = this.#addresses[this.#failures % this.#addresses.length] ?? ''
-    const { clock, limits, resolver } = this.#context
-    this.#timer = clock.setTimer(limits.handshakeTimeoutMs, () => this.#fail(`no handshake within ${limits.handshakeTimeoutMs} ms`, 'soon'))
+    const { clock, resolver } = this.#context
     let target: HostPort
     try {
       target = parseAddress(this.#address)
@@ -200,12 +226,36 @@ export class PeerLink {
     })
   }
 
+  /** Starts the handshake timeout, and returns the number of the new attempt. */
+  #beginAttempt(): number {
+    const { clock, limits } = this.#context
+    this.#state = 'connecting'
+    this.#timer = clock.setTimer(limits.handshakeTimeoutMs, () => this.#fail(`no handshake within ${limits.handshakeTimeoutMs} ms`, 'soon'))
+    return ++this.#attempt
+  }
+
+  #requestDialSoon(): void {
+    this.#requestTimer ??= this.#context.clock.setTimer(DIAL_REQUEST_AFTER_MS, () => {
+      this.#requestTimer = null
+      this.#handlers.requestDial()
+    })
+  }
+
+  #cancelDialRequest(): void {
+    this.#requestTimer?.cancel()
+    this.#requestTimer = null
+  }
+
   #connect(host: string, { host: name, port }: HostPort): void {
-    const { crc32, sockets } = this.#context
-    const socket = sockets.connect({ host, port, name }, () => this.#socket === socket && this.#sendHello(socket))
-    this.#socket = socket
-    this.#decoder = new FrameDecoder({ crc32, maxBodyBytes: MAX_ANSWER_BYTES, magic: PEER_MAGIC })
+    this.#target = { host, port, name }
+    const socket = this.#context.sockets.connect(this.#target, () => this.#socket === socket && this.#sendHello(socket))
     this.#context.track(socket)
+    this.#attach(socket)
+  }
+
+  #attach(socket: Socket): void {
+    this.#socket = socket
+    this.#decoder = new FrameDecoder({ crc32: this.#context.crc32, maxBodyBytes: MAX_ANSWER_BYTES, magic: PEER_MAGIC })
     let reason = 'closed by the other side'
     socket.on('error', (error) => (reason = socketFailure(error)))
     socket.on('close', () => this.#socket === socket && this.#fail(reason, 'soon'))
@@ -213,20 +263,23 @@ export class PeerLink {
     socket.on('drain', () => this.#socket === socket && this.#onDrain())
   }
 
-  #sendHello(socket: Socket): void {
-    const { crc32, identity } = this.#context
-    const hello = {
-      ...identity,
+  #helloFor(lane: Lane): PeerHello {
+    return {
+      ...this.#context.identity,
       expectedPeer: this.#peer,
-      lane: this.#lane,
+      lane,
       protocol: this.#context.versions,
       clientAddress: this.#context.clientAddress(),
       incarnation: this.#context.incarnation,
       peerAddress: this.#context.peerAddress(),
+      tokenId: this.#context.tokenId,
     }
+  }
+
+  #sendHello(socket: Socket): void {
     socket.cork()
     socket.write(PEER_MAGIC)
-    socket.write(encodeFrame(encodeHello(hello), crc32))
+    socket.write(encodeFrame(encodeHello(this.#helloFor(this.#lane)), this.#context.crc32))
     socket.uncork()
   }
 
@@ -236,7 +289,9 @@ export class PeerLink {
     try {
       decoder.push(data)
       for (let body = decoder.next(); body !== null; body = decoder.next()) {
-        if (this.#state === 'open') this.#receivePong(body)
+        const requested = mayRequestDial(this.#version) ? decodeDialRequest(body) : null
+        if (requested !== null) this.#receiveDialRequest(requested)
+        else if (this.#state === 'open') this.#receivePong(body)
         else this.#receiveAnswer(body)
         // Stop if handling the frame has closed this connection.
         if (this.#decoder !== decoder) return
@@ -248,6 +303,11 @@ export class PeerLink {
       this.#context.report({ type: 'malformed', direction: 'outgoing', peer: this.#peer, remote: this.#address, error })
       this.#fail(error.message, late ? 'late' : 'soon')
     }
+  }
+
+  /** Ignores the request if this side has not dialed either, and so knows no address at which the peer responds. */
+  #receiveDialRequest(lane: Lane): void {
+    if (this.#target !== null) this.#handlers.onDialRequest(this.#target, this.#helloFor(lane))
   }
 
   #receiveAnswer(body: Uint8Array): void {
@@ -313,12 +373,13 @@ export class PeerLink {
     this.#timer?.cancel()
     this.#timer = null
     this.#state = 'open'
+    this.#cancelDialRequest()
     this.#malformed = 0
     this.#openedAtMs = this.#context.clock.now()
     // Drop the queue if it needs a newer version than the peer's: the peer may have been downgraded since the messages were queued.
     if (this.#queuedVersion > this.#version) this.#context.statistics.dropped += this.#queue.clear()
     this.#queuedVersion = 0
-    this.#onUp(true)
+    this.#handlers.onUp(true)
     this.enforceVersion()
     this.flush()
   }
@@ -339,7 +400,7 @@ export class PeerLink {
     statistics.dropped += this.#queue.clear()
     this.#timer = clock.setTimer(retryInMs, () => this.#endWaiting())
     this.#context.report({ type: 'disconnected', peer: this.#peer, lane: this.#lane, remote: this.#address, reason, retryInMs })
-    if (wasOpen) this.#onUp(false)
+    if (wasOpen) this.#handlers.onUp(false)
   }
 
   #endWaiting(): void {
@@ -358,6 +419,7 @@ export class PeerLink {
     this.#pingInFlight = false
     this.#pingedAtMs = Number.NEGATIVE_INFINITY
     this.#decoder = null
+    this.#target = null
     const socket = this.#socket
     this.#socket = null
     socket?.destroy()

@@ -17,6 +17,7 @@ import {
   type TransportHandlers,
   type VersionRange,
 } from '@balsa/raft'
+import { areOtherTokens } from '@balsa/raft/internal'
 import { formatAddress, type HostPort, parseAddress } from './address.js'
 import { OpenConnections } from './open-connections.js'
 import { PeerAcceptor } from './peer-acceptor.js'
@@ -31,6 +32,8 @@ import {
 import { PeerLink } from './peer-link.js'
 import { type PeerSockets, PLAIN_SOCKETS } from './peer-sockets.js'
 import { Resolver } from './resolver.js'
+import { ReverseDialer } from './reverse-dialer.js'
+import { sameAddress } from './same-address.js'
 import { listenAt } from './sockets.js'
 import { onHandshakeFailure } from '../tls/tls-sockets.js'
 
@@ -56,6 +59,10 @@ export interface TcpTransportOptions {
   readonly addressHints?: ReadonlyMap<MemberId, string | readonly string[]>
   /** Whether a member's configured address may be dialed before that member has advertised it. Default: yes. */
   readonly mayDial?: (peer: MemberId, address: string) => boolean
+  /** A hash of the cluster token that this member states. A peer that states another is refused, unless it is at its configured address. */
+  readonly tokenId?: number | undefined
+  /** Whether this member replaces the member `id`, or is being replaced by it. Default: no. */
+  readonly sharesPlaceWith?: (id: MemberId) => boolean
   readonly clock: Clock
   readonly random: Random
   readonly crc32: Crc32
@@ -78,7 +85,7 @@ interface Peer {
   readonly id: MemberId
   /** The address in the configuration. Null for a guest: a peer that is not in this member's configuration. */
   address: string | null
-  /** The address that the peer advertised, if it differs from the configured one or `mayDial` refuses that. */
+  /** The address that the peer last advertised. It outlasts changes of the configuration, which may be replaying older addresses. */
   claimed: string | null
   /** The peer's address at which a different member, possibly this one, last responded. Null if that has not happened. */
   replacedAt: string | null
@@ -99,6 +106,8 @@ const LARGEST_INCARNATION = 2 ** 48
 /**
  * Carries messages between members over TCP. A member dials one connection per peer and lane for sending, and receives only on incoming
  * connections. Each lane therefore has its own flow control, and heartbeats never queue behind bulk data.
+ *
+ * Two members can talk if either can dial the other: the one that cannot asks the other to open its connections for it (handshake.ts).
  */
 export class TcpTransport implements Transport {
   readonly #context: PeerContext
@@ -110,11 +119,13 @@ export class TcpTransport implements Transport {
   readonly #accepted = new Set<PeerAcceptor>()
   readonly #sockets = new Set<Socket>()
   readonly #connections: OpenConnections
+  readonly #reverseDialer: ReverseDialer
   /** The number of open connections per peer, in both directions. `onPeerState` fires when it reaches or leaves 0. */
   readonly #openByPeer = new Map<MemberId, number>()
   readonly #clientAddresses = new Map<MemberId, string>()
   readonly #hints: ReadonlyMap<MemberId, string | readonly string[]>
   readonly #mayDial: NonNullable<TcpTransportOptions['mayDial']>
+  readonly #sharesPlaceWith: NonNullable<TcpTransportOptions['sharesPlaceWith']>
   #removed: ReadonlySet<MemberId> = new Set()
   #servers: Server[] = []
   #handlers: TransportHandlers | null = null
@@ -128,6 +139,7 @@ export class TcpTransport implements Transport {
     this.#onClient = options.onClient
     this.#hints = options.addressHints ?? new Map()
     this.#mayDial = options.mayDial ?? (() => true)
+    this.#sharesPlaceWith = options.sharesPlaceWith ?? (() => false)
     this.#context = {
       identity,
       incarnation: options.incarnation ?? 1 + Math.floor(random.next() * LARGEST_INCARNATION),
@@ -135,6 +147,7 @@ export class TcpTransport implements Transport {
       versions: PEER_PROTOCOL,
       peerAddress: options.peerAddress ?? (() => ''),
       clientAddress: options.clientAddress ?? (() => ''),
+      tokenId: options.tokenId,
       clock,
       random,
       crc32,
@@ -154,6 +167,7 @@ export class TcpTransport implements Transport {
       track: (socket) => this.#track(socket),
     }
     this.#connections = new OpenConnections(this.#context.limits)
+    this.#reverseDialer = new ReverseDialer(this.#context, (socket) => this.#accept(socket))
   }
 
   /** Where this member listens, for example `127.0.0.1:2380`. Null before `start` and after `close`. */
@@ -237,9 +251,7 @@ export class TcpTransport implements Transport {
     if (peer === undefined) {
       this.#peers.set(id, this.#createPeer(id, address, null))
     } else if (peer.address !== address) {
-      // Keep an advertised address only while it differs from the configured one.
       peer.address = address
-      if (peer.claimed === this.#dialable(id, address)) peer.claimed = null
       for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
     }
   }
@@ -309,7 +321,12 @@ export class TcpTransport implements Transport {
 
   #createPeer(id: MemberId, address: string | null, claimed: string | null): Peer {
     const addresses = this.#addressesOf({ id, address, claimed })
-    const link = (lane: Lane) => new PeerLink(this.#context, id, addresses, lane, (up) => this.#count(id, up))
+    const link = (lane: Lane) =>
+      new PeerLink(this.#context, id, addresses, lane, {
+        onUp: (up) => this.#count(id, up),
+        requestDial: () => this.#requestDial(id, lane),
+        onDialRequest: (target, hello) => this.#reverseDialer.dial(target, hello),
+      })
     return {
       id,
       address,
@@ -319,6 +336,17 @@ export class TcpTransport implements Transport {
       lastAccepted: null,
       links: new Map(LANES.map((lane) => [lane, link(lane)])),
     }
+  }
+
+  #requestDial(id: MemberId, lane: Lane): void {
+    for (const connection of this.#accepted) if (connection.peer === id && connection.lane === 'control') connection.requestDial(lane)
+  }
+
+  #onReversed(connection: PeerAcceptor, socket: Socket, { memberId, lane }: PeerHello): void {
+    const link = this.#peers.get(memberId)?.links.get(lane)
+    if (link === undefined) return connection.destroy()
+    this.#connections.isMember(connection.remote)
+    link.adopt(socket)
   }
 
   #track(socket: Socket): void {
@@ -343,6 +371,8 @@ export class TcpTransport implements Transport {
     if (socket.destroyed) return
     const connection: PeerAcceptor = new PeerAcceptor(this.#context, socket, {
       refusalOf: (hello, isFor) => this.#refusalOf(hello, isFor),
+      sharesPlaceWith: this.#sharesPlaceWith,
+      onReversed: (reversed, ...rest) => this.#onReversed(reversed, ...rest),
       onAccepted: (accepted, hello) => this.#onAccepted(accepted, hello),
       onMessage: (from, message) => this.#handlers?.onMessage(from, message),
       onClosed: (closed) => {
@@ -353,10 +383,13 @@ export class TcpTransport implements Transport {
     this.#accepted.add(connection)
   }
 
-  #refusalOf({ memberId, peerAddress }: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null {
+  #refusalOf({ memberId, peerAddress, tokenId }: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null {
     const theirs = `member ${formatId(memberId)}`
-    if (this.#removed.has(memberId)) return { code: 'MEMBER_REMOVED', ours: 'removed this member from the cluster', theirs }
     const known = this.#peers.get(memberId)
+    // A member at its configured address is known by its id and data directory, so the members of a cluster can change their token.
+    if (areOtherTokens(this.#context.tokenId, tokenId) && !sameAddress(known?.address ?? '', peerAddress))
+      return { code: 'CLUSTER_MISMATCH', ours: 'one cluster token', theirs: `another, as ${theirs} at ${peerAddress}` }
+    if (this.#removed.has(memberId)) return { code: 'MEMBER_REMOVED', ours: 'removed this member from the cluster', theirs }
     if (known === undefined && peerAddress === '')
       return { code: 'UNAVAILABLE', ours: 'no such member, and no address to answer to', theirs }
     // The certificate must match the peer's known address. Otherwise any certificate from the cluster's CA could impersonate any member.
@@ -392,7 +425,8 @@ export class TcpTransport implements Transport {
   }
 
   #recordReplaced(event: TransportEvent): void {
-    if (event.type !== 'refused' || event.direction !== 'outgoing' || event.error.code !== 'IDENTITY_MISMATCH') return
+    if (event.type !== 'refused' || event.direction !== 'outgoing') return
+    if (event.error.code !== 'IDENTITY_MISMATCH' && event.error.code !== 'MEMBER_UNKNOWN') return
     const peer = event.peer === null ? undefined : this.#peers.get(event.peer)
     if (peer !== undefined) peer.replacedAt = event.remote
   }
@@ -407,11 +441,9 @@ export class TcpTransport implements Transport {
     }
     peer.wasRedialed = false
     if (claimed === peer.address) peer.replacedAt = null
-    const configured = this.#dialable(id, peer.address)
-    if (claimed !== null && (peer.claimed ?? configured) !== claimed) {
-      peer.claimed = claimed === configured ? null : claimed
-      for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
-    }
+    if (claimed === null || claimed === peer.claimed) return
+    peer.claimed = claimed
+    for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
   }
 
   #onAccepted(connection: PeerAcceptor, { memberId: peer, lane, clientAddress, peerAddress }: PeerHello): void {

@@ -23,7 +23,13 @@ export interface ClusterView {
   readonly yields?: boolean
   /** The entries (see `entryOf`) that the responder does not dial, because its cluster may be a copy. Omitted if there are none. */
   readonly former?: readonly string[] | undefined
+  /** A hash of the cluster token that the responder states. Omitted if it states none, and by releases up to 0.5.0. */
+  readonly tokenId?: number | undefined
 }
+
+/** Whether both sides state a cluster token, and not the same one. */
+export const areOtherTokens = (ours: number | undefined, theirs: number | undefined): boolean =>
+  ours !== undefined && theirs !== undefined && ours !== theirs
 
 export const entryOf = ({ id, address }: Pick<Member, 'id' | 'address'>): string => `${id} ${address}`
 

@@ -43,6 +43,8 @@ export interface MemberNetwork {
   createTransport(parts: TransportParts): PeerTransport
   /** How long a member that is alone in its configuration waits for former peers before it elects itself. */
   aloneAfterMs(storage: DurableStorage, peers: IncarnationTable): number
+  /** Asks the member at a peer address for its state. Applies its own timeout, and never rejects. */
+  probe(address: string): Promise<PeerState>
   /** The addresses that the configuration should list for this member. If omitted, the member does not update its entry. */
   readonly advertise?: { readonly peer: string; readonly client?: string } | undefined
   /** Whether the member may take its configured name although the log has another one. Default: no. */

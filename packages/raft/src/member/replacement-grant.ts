@@ -6,9 +6,10 @@
 import { BalsaError } from '../base/errors.js'
 import type { Member } from '../base/types.js'
 import type { Clock } from '../ports/clock.js'
-import { decodeReached, PING, REACH, SILENT_TIMEOUTS, SURVEY_TIMEOUTS } from '../replica/reach.js'
+import { decodeReached, REACH, SILENT_TIMEOUTS, SURVEY_TIMEOUTS } from '../replica/reach.js'
 import type { Replica } from '../replica/replica.js'
 import { describePeer } from './cluster-view.js'
+import type { MemberNetwork } from './options.js'
 
 export const REPLACE = 'balsa.member.replace'
 /** The longest that a request takes, in election timeouts. */
@@ -21,6 +22,7 @@ interface Leader {
   readonly replica: Replica
   readonly clock: Clock
   readonly electionTimeoutMs: number
+  readonly network: Pick<MemberNetwork, 'probe'>
 }
 
 export function grantReplacements(leader: Leader): void {
@@ -36,8 +38,11 @@ async function grant(leader: Leader, member: Member): Promise<void> {
   const call = { timeoutMs: SURVEY_TIMEOUTS * leader.electionTimeoutMs }
   const silent = silentNamesakes(leader, member)
   if (silent.length === 0) return
-  // The caller may advertise an address that still leads to the member that it wants to replace.
-  await replica.callPeer(member.id, PING, EMPTY, call)
+  // The caller may advertise an address that still leads to the member that it wants to replace. The peer link does not show that,
+  // because the caller may have opened all of its connections.
+  const found = await leader.network.probe(member.address)
+  if (found.type !== 'running' || found.memberId !== member.id)
+    throw new BalsaError('INVALID', `the leader must reach the new ${member.name} at ${member.address}, and does not find it there`)
   const survey = async (other: Member): Promise<void> => {
     const reached = await replica.callPeer(other.id, REACH, EMPTY, call).then(decodeReached, (): readonly number[] => [])
     const living = silent.find(({ id }) => reached.includes(id))

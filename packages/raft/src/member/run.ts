@@ -171,7 +171,7 @@ export class Run implements RunContext {
     this.#reportLostWrites(this.#consensus)
     this.#watch(this.#consensus)
     this.#watchRivals(this.#consensus)
-    grantReplacements({ replica, clock, electionTimeoutMs })
+    if (network !== null) grantReplacements({ replica, clock, electionTimeoutMs, network })
     if (discovery?.replacementId !== undefined)
       this.replacement = new ReplacementRequest({ ...this.#ports, discovery }, replica, electionTimeoutMs)
     return { replica, storage }

@@ -5,11 +5,15 @@ import { asMemberId } from '../base/types.js'
 import {
   CLIENT_MAGIC,
   commonVersion,
+  decodeDialRequest,
   decodePeerHandshake,
+  encodeDialRequest,
   encodeHello,
   encodeRefusal,
+  encodeReverseHello,
   encodeWelcome,
   PEER_MAGIC,
+  PEER_PROTOCOL,
   type PeerHello,
   refusalError,
 } from './handshake.js'
@@ -46,6 +50,19 @@ describe('peer handshake', () => {
     )
   })
 
+  it('round-trips a dial request and a reverse hello', () => {
+    expect(LANES.map((lane) => decodeDialRequest(encodeDialRequest(lane)))).toEqual(LANES)
+    expect([Uint8Array.of(6), Uint8Array.of(7), Uint8Array.of(7, 3)].map(decodeDialRequest)).toEqual([null, null, null])
+    expect(decodePeerHandshake(encodeReverseHello(hello))).toEqual({ type: 'hello', hello, isReverse: true })
+  })
+
+  it('sends the token only with a cluster version for which earlier releases allow extra bytes', () => {
+    const stating = { ...hello, tokenId: 99, protocol: { min: 1, max: 6 } }
+    expect(decodePeerHandshake(encodeHello(stating))).toEqual({ type: 'hello', hello: stating })
+    const pinned = { ...hello, protocol: { min: 1, max: 5 } }
+    expect(encodeHello({ ...pinned, tokenId: 99 })).toEqual(encodeHello(pinned))
+  })
+
   it('commonVersion returns the highest version in both ranges, or null', () => {
     expect(commonVersion({ min: 1, max: 3 }, { min: 2, max: 9 })).toBe(3)
     expect(commonVersion({ min: 1, max: 3 }, { min: 4, max: 9 })).toBeNull()
@@ -53,8 +70,8 @@ describe('peer handshake', () => {
   })
 
   it('accepts extra bytes only from a newer version', () => {
-    const newer = encodeHello({ ...hello, protocol: { min: 1, max: 6 } })
-    expect(decodePeerHandshake(Uint8Array.of(...newer, 1, 2, 3))).toMatchObject({ type: 'hello', hello: { protocol: { max: 6 } } })
+    const newer = { ...hello, protocol: { min: 1, max: PEER_PROTOCOL.max + 1 } }
+    expect(decodePeerHandshake(Uint8Array.of(...encodeHello(newer), 1, 2, 3))).toEqual({ type: 'hello', hello: newer })
     expect(() => decodePeerHandshake(Uint8Array.of(...encodeHello(hello), 1))).toThrowError(malformed)
   })
 

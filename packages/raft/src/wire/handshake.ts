@@ -2,8 +2,11 @@
  * The handshake between members. Both sides send {@link PEER_MAGIC} and then frames. The dialer's first frame is a hello. The acceptor
  * responds with a welcome, or with a refusal that gives both sides' values and ends the connection. A connection carries the messages of
  * one lane, from the dialer to the acceptor only.
+ *
+ * A member that cannot dial a peer sends a dial request, back along the control connection that the peer has opened. The peer opens another
+ * connection, and sends the magic and a reverse hello. Then the two swap roles: the member that asked starts the usual handshake on it.
  */
-import { LATEST_VERSION } from '../base/version-rules.js'
+import { hasRule, LATEST_VERSION } from '../base/version-rules.js'
 import { BalsaError, type ErrorCode } from '../base/errors.js'
 import type { Lane, VersionRange } from '../ports/transport.js'
 import { asMemberId, formatId, type MemberId } from '../base/types.js'
@@ -20,9 +23,9 @@ export const PEER_PROTOCOL: VersionRange = { min: 1, max: LATEST_VERSION }
 
 /**
  * The first byte of a frame's body on the peer port. The dialer sends pings along with messages and expects pongs, so that it detects a
- * dead connection long before TCP does. Pings and pongs consist of the type byte alone.
+ * dead connection long before TCP does. Pings and pongs consist of the type byte alone. A dial request adds a lane's number.
  */
-export const PeerFrame = { hello: 1, welcome: 2, refusal: 3, message: 4, ping: 5, pong: 6 } as const
+export const PeerFrame = { hello: 1, welcome: 2, refusal: 3, message: 4, ping: 5, pong: 6, dialRequest: 7, reverseHello: 8 } as const
 
 export interface PeerHello {
   readonly clusterId: number
@@ -37,6 +40,8 @@ export interface PeerHello {
   readonly incarnation: number
   /** The dialer's advertised peer address, which may be newer than the one in the configuration. */
   readonly peerAddress: string
+  /** A hash of the cluster token that the dialer states. Absent if it states none, and before cluster version 6. */
+  readonly tokenId?: number | undefined
 }
 
 export interface PeerWelcome {
@@ -57,6 +62,7 @@ const REFUSAL_CODES = {
   OVERLOADED: 6,
   MEMBER_REMOVED: 7,
   DISK_REPLACED: 8,
+  MEMBER_UNKNOWN: 9,
 } as const satisfies Partial<Record<ErrorCode, number>>
 
 /**
@@ -66,6 +72,7 @@ const REFUSAL_CODES = {
  * - `UNAVAILABLE`: the acceptor cannot admit another unknown member.
  * - `MEMBER_REMOVED`: the cluster has removed the dialer permanently.
  * - `DISK_REPLACED`: the acceptor knows the dialer with another data directory.
+ * - `MEMBER_UNKNOWN`: the acceptor and the expected member are the two sides of a replacement. Only for dialers from cluster version 6 on.
  */
 export type RefusalCode = keyof typeof REFUSAL_CODES
 
@@ -78,7 +85,7 @@ export interface PeerRefusal {
 }
 
 export type PeerHandshakeFrame =
-  | { readonly type: 'hello'; readonly hello: PeerHello }
+  | { readonly type: 'hello'; readonly hello: PeerHello; readonly isReverse?: true }
   | { readonly type: 'welcome'; readonly welcome: PeerWelcome }
   | { readonly type: 'refusal'; readonly refusal: PeerRefusal }
 
@@ -94,10 +101,18 @@ export function commonVersion(ours: VersionRange, theirs: VersionRange): number 
   return highest >= Math.max(ours.min, theirs.min) ? highest : null
 }
 
+/** Whether a member may send a dial request on a connection that has this cluster version. */
+export const mayRequestDial = (version: number): boolean => hasRule(version, 'reverseConnections')
+
 /** Body of a hello frame, type byte included. */
-export function encodeHello(hello: PeerHello): Uint8Array {
+export const encodeHello = (hello: PeerHello): Uint8Array => writeHello(PeerFrame.hello, hello)
+
+/** The first frame of a connection that is opened for the other side's use. */
+export const encodeReverseHello = (hello: PeerHello): Uint8Array => writeHello(PeerFrame.reverseHello, hello)
+
+function writeHello(type: number, hello: PeerHello): Uint8Array {
   const writer = new ByteWriter()
-  writer.u8(PeerFrame.hello)
+  writer.u8(type)
   writer.varint(hello.clusterId)
   writer.varint(hello.memberId)
   writer.varint(hello.expectedPeer)
@@ -107,8 +122,15 @@ export function encodeHello(hello: PeerHello): Uint8Array {
   writer.string(hello.clientAddress.slice(0, MAX_ADDRESS_TEXT))
   writer.varint(hello.incarnation)
   writer.string(hello.peerAddress.slice(0, MAX_ADDRESS_TEXT))
+  if (hasRule(hello.protocol.max, 'statedTokens')) writer.varint(hello.tokenId ?? 0)
   return writer.take()
 }
+
+export const encodeDialRequest = (lane: Lane): Uint8Array => Uint8Array.of(PeerFrame.dialRequest, LANE_NUMBERS.indexOf(lane))
+
+/** Returns the lane that a dial request asks for, or null if the body is no dial request. */
+export const decodeDialRequest = (body: Uint8Array): Lane | null =>
+  body.length === 2 && body[0] === PeerFrame.dialRequest ? (LANE_NUMBERS[body[1] ?? -1] ?? null) : null
 
 export function encodeWelcome(welcome: PeerWelcome): Uint8Array {
   const writer = new ByteWriter()
@@ -136,6 +158,8 @@ export function decodePeerHandshake(body: Uint8Array): PeerHandshakeFrame {
   switch (type) {
     case PeerFrame.hello:
       return { type: 'hello', hello: readHello(reader) }
+    case PeerFrame.reverseHello:
+      return { type: 'hello', hello: readHello(reader), isReverse: true }
     case PeerFrame.welcome: {
       const welcome = {
         clusterId: readId(reader, 'clusterId'),
@@ -170,9 +194,10 @@ function readHello(reader: ByteReader): PeerHello {
   const clientAddress = reader.string('clientAddress')
   const incarnation = readId(reader, 'incarnation')
   const peerAddress = reader.string('peerAddress')
+  const tokenId = hasRule(protocol.max, 'statedTokens') ? reader.varint('tokenId') : 0
   // A newer version may append fields, which must not be needed to accept or refuse the connection.
   if (protocol.max <= PEER_PROTOCOL.max) reader.end()
-  return { clusterId, memberId, expectedPeer, lane, protocol, clientAddress, incarnation, peerAddress }
+  return { clusterId, memberId, expectedPeer, lane, protocol, clientAddress, incarnation, peerAddress, ...(tokenId !== 0 && { tokenId }) }
 }
 
 function readRefusal(reader: ByteReader): PeerRefusal {

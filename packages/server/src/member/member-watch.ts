@@ -100,7 +100,8 @@ function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'di
   const peer = 'peer' in event && event.peer !== null ? { peer: formatId(event.peer) } : {}
   switch (event.type) {
     case 'refused':
-      return logger.warn(
+      // During a replacement, the members dial the former member and the new one at the same address.
+      return logger[event.error.code === 'MEMBER_UNKNOWN' ? 'debug' : 'warn'](
         { ...peer, direction: event.direction, remote: event.remote, ...errorFields(event.error) },
         'connection between members refused',
       )

@@ -185,8 +185,14 @@ export class SimProcess {
       // The first machine of a name has no reason to use this id.
       replacementId: id === listedId ? asMemberId(Number.MAX_SAFE_INTEGER) : id,
       peers: listed.map((peer) => ({ name: `m${peer.listedId}`, address: peer.flags.address })),
-      probe: (address) => this.#probe(world.members.findLast((peer) => peer.flags.address === address)?.id ?? id),
+      probe: this.#probeAddress,
     }
+  }
+
+  /** Probes the newest machine at an address. */
+  readonly #probeAddress = (address: string): Promise<PeerState> => {
+    const peer = this.#member.world.members.findLast(({ flags }) => flags.address === address)
+    return peer === undefined ? Promise.resolve({ type: 'unreachable', reason: 'no such host' }) : this.#probe(peer.id)
   }
 
   async #probe(to: number): Promise<PeerState> {
@@ -210,6 +216,7 @@ export class SimProcess {
     return {
       advertise: { peer: member.flags.address },
       aloneAfterMs: () => 0,
+      probe: this.#probeAddress,
       createTransport: (parts) => {
         this.view = parts.view
         const transport = member.connect(this.#life, parts)

@@ -1,0 +1,94 @@
+/** Tests pairs of members in which only the first can dial the second. */
+import { LANES } from '@balsa/raft'
+import { afterEach, describe, expect, it } from 'vitest'
+import { pskPeerSockets } from './peer-psk.js'
+import { type PeerSockets, PLAIN_SOCKETS } from './peer-sockets.js'
+import { member, type Node, one, openSockets, TestBench, two, until } from './tcp.test-support.js'
+
+const bench = new TestBench()
+afterEach(() => bench.dispose())
+
+const REFUSING = '127.0.0.1:1'
+/** No timeout ends a dial that hangs, so only a dial request can open the link. */
+const PATIENT = { handshakeTimeoutMs: 3_600_000 }
+
+interface Pair {
+  /** The address of the first member, which leads nowhere. */
+  readonly stale?: string
+  readonly sockets?: PeerSockets
+  readonly maxVersion?: number
+}
+
+async function pair({ stale = REFUSING, sockets = PLAIN_SOCKETS, maxVersion }: Pair = {}) {
+  const a = await bench.start(one, PATIENT, { sockets, peerAddress: () => stale })
+  const b = await bench.start(two, PATIENT, { sockets })
+  if (maxVersion !== undefined) a.transport.setVersions({ min: 1, max: maxVersion })
+  for (const node of [b, a]) node.transport.setPeers([member(one, stale), member(two, b.address)])
+  return { a, b }
+}
+
+async function deliversInEveryLane(from: Node, to: Node, id: typeof one): Promise<void> {
+  for (const [at, lane] of LANES.entries()) {
+    await until(() => {
+      from.transport.send(id, lane, Uint8Array.of(at))
+      return to.received.some(({ message }) => message[0] === at)
+    }, `a message in the ${lane} lane`)
+  }
+}
+
+const failures = ({ events }: Node) => events.filter(({ type }) => type === 'disconnected')
+
+describe('a member that cannot dial its peer', () => {
+  it.each([
+    ['is refused', async (): Promise<Pair> => ({})],
+    ['hangs', async (): Promise<Pair> => ({ stale: await bench.listen() })],
+    ['reaches another member', async (): Promise<Pair> => ({ stale: (await bench.start(3 as typeof one)).address })],
+    ['is refused, with a secret', async (): Promise<Pair> => ({ sockets: pskPeerSockets('s'.repeat(32)) })],
+  ])('sends and receives in every lane if its dial %s', async (_name, settings) => {
+    const { a, b } = await pair(await settings())
+    await deliversInEveryLane(b, a, one)
+    await deliversInEveryLane(a, b, two)
+    expect(b.transport.peerVersion(one)).toBe(a.transport.peerVersion(two))
+    expect(a.events.filter(({ type }) => type !== 'disconnected')).toEqual([])
+  })
+
+  it('gets a new connection after its peer has dropped the first', async () => {
+    const { a, b } = await pair()
+    await until(() => b.transport.peerVersion(one) !== null, 'the link')
+    a.transport.setPeers([])
+    await until(() => b.transport.peerVersion(one) === null, 'the end of the link')
+    a.transport.setPeers([member(two, b.address)])
+    await deliversInEveryLane(b, a, one)
+  })
+
+  it('sends no request to a peer of an earlier cluster version', async () => {
+    const { a, b } = await pair({ maxVersion: 5 })
+    await until(() => failures(b).length >= 12, 'several dials')
+    expect(b.transport.peerVersion(one)).toBeNull()
+    expect(a.events).toEqual([])
+  })
+
+  it("refuses a connection that is opened with another host's certificate", async () => {
+    let isTrusted = true
+    const sockets = { ...PLAIN_SOCKETS, isFor: () => isTrusted }
+    const a = await bench.start(one, {}, { peerAddress: () => REFUSING })
+    const b = await bench.start(two, {}, { sockets })
+    for (const node of [b, a]) node.transport.setPeers([member(one, REFUSING), member(two, b.address)])
+    await until(() => b.transport.peerVersion(one) !== null, 'the link')
+    isTrusted = false
+    await until(() => {
+      b.transport.send(one, 'snapshot', Uint8Array.of(1))
+      return b.events.some((event) => event.type === 'refused' && event.error.code === 'IDENTITY_MISMATCH')
+    }, 'the refusal')
+    expect(a.received).toEqual([])
+  })
+
+  it('leaves no socket or timer behind', async () => {
+    const before = openSockets()
+    const { a, b } = await pair()
+    await deliversInEveryLane(b, a, one)
+    await bench.dispose()
+    expect([a.clock.pending, b.clock.pending]).toEqual([0, 0])
+    await until(() => openSockets() <= before, 'sockets to close')
+  })
+})
