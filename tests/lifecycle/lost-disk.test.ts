@@ -25,6 +25,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
       expect((await replacement.view()).addresses).toHaveLength(3)
       expect(await replacement.add()).toBe(4 + at)
     }
+    expect(site.log()).not.toContain('connection between members refused')
   })
 })
 

@@ -30,6 +30,8 @@ export interface Start {
   /** Listens here, so that the member's address leads nowhere, as with a stale DNS record. */
   readonly listen?: string
   readonly clusterToken?: string
+  /** Uses this data directory, and requires that it is on a volume. */
+  readonly volume?: string
   /** Shortens the open timeout, for entry points that would otherwise wait for a majority. */
   readonly givesUp?: boolean
   readonly single?: boolean
@@ -124,6 +126,7 @@ const clusterOf = ({ id, members, join = false, replaceLostDisk = false, waitFor
   ...(optional.signal === undefined ? {} : { signal: optional.signal }),
   ...(optional.listen === undefined ? {} : { listen: optional.listen }),
   ...(optional.clusterToken === undefined ? {} : { clusterToken: optional.clusterToken }),
+  requireVolume: optional.volume !== undefined,
 })
 
 export const ENTRY_POINTS = {
@@ -138,6 +141,7 @@ export const ENTRY_POINTS = {
     replaceLostDisk,
     listen,
     clusterToken,
+    volume,
     waitForAllMembersMs: waitMs,
   }: Options): Promise<Node> {
     const flags = {
@@ -146,6 +150,7 @@ export const ENTRY_POINTS = {
       'initial-cluster': Object.entries(members).map(([name, address]) => `${name}=http://${address}`),
       'initial-cluster-state': join === true ? 'existing' : 'new',
       ...(waitMs === undefined ? {} : { 'wait-for-all-members': waitMs === Infinity ? 'forever' : `${waitMs}ms` }),
+      'require-volume': volume !== undefined,
       'replace-lost-disk': replaceLostDisk === true,
       ...(clusterToken === undefined ? {} : { 'initial-cluster-token': clusterToken }),
       'initial-advertise-peer-urls': `http://${members[id]}`,
@@ -281,7 +286,7 @@ export async function nodeSite(usual: EntryPoint) {
     async start(id: string, start: Start & { readonly alone?: boolean } = {}, entryPoint = usual) {
       const members = start.alone === true ? { m1 } : { m1, m2, m3, ...start.members }
       const clientAddress = clients[start.twin === true ? 3 : Number(id.slice(1)) - 1] ?? ''
-      const dataDir = path(start.twin === true ? 'twin' : id)
+      const dataDir = start.volume ?? path(start.twin === true ? 'twin' : id)
       const node = await ENTRY_POINTS[entryPoint]({ ...start, id, dataDir, members, clientAddress, logger })
       nodes.push(node)
       return node

@@ -13,7 +13,7 @@ import {
   type TlsSource,
   tlsPeerSockets,
 } from '@balsa/host'
-import { sameAddress } from '@balsa/host/internal'
+import { sameAddress, tokenIdOf } from '@balsa/host/internal'
 import { BalsaError, checkOptions, invariant, type Member, type OptionKinds } from '@balsa/raft'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
 
@@ -37,8 +37,8 @@ export interface ClusterOptions {
    */
   readonly members: Readonly<Record<string, string>>
   /**
-   * This member's `host:port`, if it is not in `members`. It joins once a membership change has added its name. A removed member needs a
-   * new name to rejoin.
+   * This member's `host:port`, if it is not in `members`. It joins once a membership change has added its name. A removed member can
+   * rejoin under its name, with an empty directory, once it has been added again.
    */
   readonly joinAs?: string
   /** The `host:port` to listen on. Default: the address at which the others reach this member. */
@@ -56,7 +56,10 @@ export interface ClusterOptions {
   readonly tlsFiles?: TlsPaths
   /** Allows listening beyond loopback with neither `secret` nor `tls`. Default false. */
   readonly insecure?: boolean
-  /** A token that is mixed into the IDs, so that clusters whose members have the same names get different IDs. */
+  /**
+   * Names the cluster, such as `'staging'`. It is mixed into the IDs of a new cluster. A member or client that states a token does not join
+   * or use a cluster whose members state another.
+   */
   readonly clusterToken?: string
   /**
    * How long members with empty directories wait for the rest of `members` before bootstrapping without them, in ms. They wait because a
@@ -158,8 +161,8 @@ export function readTlsPaths(option: string, contents: TlsOptions | undefined, p
 }
 
 /** The socket layer for peer connections, or null for plain TCP. */
-export function peerSocketsOf({ secret, previousSecret, tls, tlsFiles, certificates }: Cluster): PeerSockets | null {
-  if (secret !== undefined) return pskPeerSockets(secret, previousSecret)
+export function peerSocketsOf({ secret, previousSecret, token, tls, tlsFiles, certificates }: Cluster): PeerSockets | null {
+  if (secret !== undefined) return pskPeerSockets(secret, previousSecret, tokenIdOf(token))
   if ((tls ?? tlsFiles) === undefined) return null
   invariant(certificates !== undefined, 'the certificates are opened before the peer port')
   return tlsPeerSockets(certificates)

@@ -33,9 +33,11 @@ export interface SecretConnectOptions extends Pick<ConnectOptions, 'signal' | 'd
   readonly secret: string | Uint8Array | undefined
   /** The secret that `secret` replaces, for the members that do not have the new one yet. */
   readonly previousSecret?: string | Uint8Array | undefined
+  /** The `clusterToken` of the members. The client warns of a member that states another, and does not use it. */
+  readonly clusterToken?: string | undefined
 }
 
-const SECRET_OPTIONS = { members: 'object', secret: 'any', previousSecret: 'any' } as const
+const SECRET_OPTIONS = { members: 'object', secret: 'any', previousSecret: 'any', clusterToken: 'string' } as const
 const CLIENT_PORT_ONLY = ['endpoints', 'protocol', 'tls', 'tlsFiles', 'login'] as const
 type AnyOptions = Partial<ConnectOptions & SecretConnectOptions>
 
@@ -86,7 +88,7 @@ async function openClient(options: AnyOptions): Promise<Client | EtcdStore> {
   checkOptions('connect', options, OPTIONS)
   const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS } = options
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
-  if ((options.members ?? options.secret ?? options.previousSecret) !== undefined) {
+  if ((options.members ?? options.secret ?? options.previousSecret ?? options.clusterToken) !== undefined) {
     const access = readAccess(options)
     requireNetwork('connect to a cluster')
     const client = Client.open({ ...access.clientOptions, deadlineMs })

@@ -1,6 +1,6 @@
 /** Decides from the options of `openStore`, `replicate` and `Replica.open` whether a member bootstraps, joins or restarts. */
 import { NodeClock, PeerPort } from '@balsa/host'
-import { type NodePorts, type PeerAccess, type Place, planSearch, probesOn } from '@balsa/host/internal'
+import { type NodePorts, type PeerAccess, type Place, planSearch, probesOn, tokenIdOf } from '@balsa/host/internal'
 import { asMemberId } from '@balsa/raft'
 import { awaitMembers, type BootstrapOptions, findStartingPoint } from '@balsa/raft/internal'
 import { clusterIdOf, DEFAULT_IDENTITY, drawId, type Logger, SILENT_LOGGER, soleMember } from '@balsa/server'
@@ -26,6 +26,7 @@ export interface Search extends Pick<BootstrapOptions, 'kind' | 'aloneAfterMs' |
 
 export const accessOf = (cluster: Cluster): PeerAccess => ({
   listeners: [cluster.listen],
+  tokenId: tokenIdOf(cluster.token),
   port: (members) =>
     new PeerPort({ listeners: [cluster.listen], secure: peerSocketsOf(cluster), insecure: false, clock: new NodeClock(), members }),
 })
@@ -59,7 +60,7 @@ export async function findPlace(ports: NodePorts, cluster: Cluster | null, given
   const initial = { clusterId, memberId: own.id, members: peers.length < founding.length ? founding : [] }
   const settings = { ...common, ...waitsOf(cluster, given), name: own.name, addresses: [own.address], peers, initial, joins }
   const replacementId = cluster.replaceLostDisk === true ? asMemberId(drawId(ports.random)) : undefined
-  const plan = planSearch({ ...settings, replacementId }, probesOn(accessOf(cluster)))
+  const plan = planSearch({ ...settings, replacementId, tokenId: tokenIdOf(token) }, probesOn(accessOf(cluster)))
   let wait: Place['awaitMembers']
   let isWaitOver = false
   const defer = (): void => {

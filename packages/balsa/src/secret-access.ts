@@ -1,13 +1,17 @@
 /** How a client reaches the members' peer ports with the cluster's secret. */
 import { randomInt } from 'node:crypto'
 import type { ClientOptions } from '@balsa/client'
-import { crc32, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
-import { type Connect, pskClientConnect } from '@balsa/host/internal'
+import { crc32, formatAddress, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
+import { type Connect, OtherTokenError, pskClientConnect, tokenIdOf } from '@balsa/host/internal'
 import { BalsaError, type Dialer, type Member } from '@balsa/raft'
 import { type ClusterOptions, configError, readMembers } from './cluster-options.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 
 const HINT = 'Start a majority of the members, and check that this client has their addresses and their secret.'
+
+type Options = Partial<Pick<ClusterOptions, 'members' | 'secret' | 'previousSecret'>> & { readonly clusterToken?: string | undefined }
+
+const processWarning = (message: string): void => process.emitWarning(message, 'BalsaWarning')
 
 export class SecretAccess {
   readonly connect: Connect
@@ -17,11 +21,11 @@ export class SecretAccess {
   readonly #failures = new Map<string, string>()
 
   /** Throws CONFIG. */
-  constructor({ members = {}, secret, previousSecret }: Partial<Pick<ClusterOptions, 'members' | 'secret' | 'previousSecret'>>) {
+  constructor({ members = {}, secret, previousSecret, clusterToken }: Options, warn = processWarning) {
     this.#members = readMembers(members, '')
     if (this.#members.length === 0) throw configError('members must list at least one member', "For example { a: '127.0.0.1:7001' }.")
     if (secret === undefined) throw configError('secret is missing', 'A peer port admits only clients that have the secret of its cluster.')
-    this.connect = pskClientConnect(secret, previousSecret)
+    this.connect = warningOfOtherTokens(pskClientConnect(secret, previousSecret, tokenIdOf(clusterToken)), warn)
     const addresses = this.#members.map(({ address }) => address)
     // Start at a random member, so that the clients spread evenly.
     const endpoints = [...addresses.splice(randomInt(addresses.length)), ...addresses]
@@ -61,4 +65,16 @@ export class SecretAccess {
       },
     }
   }
+}
+
+/** Warns once for each address. The client goes on to the other members, so nothing else would show the mistake. */
+function warningOfOtherTokens(connect: Connect, warn: (message: string) => void): Connect {
+  const warned = new Set<string>()
+  return (target, onReady) =>
+    connect(target, onReady).once('error', (error) => {
+      const address = formatAddress({ host: target.name, port: target.port })
+      if (!(error instanceof OtherTokenError) || warned.has(address)) return
+      warned.add(address)
+      warn(`not using the member at ${address}, which states another clusterToken: correct members or clusterToken`)
+    })
 }

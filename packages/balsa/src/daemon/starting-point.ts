@@ -2,7 +2,16 @@
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32, NodeClock, NodeFileSystem, NodeRandom, parseAddress, type TlsOptions } from '@balsa/host'
-import { type Place, PROBE_TIMEOUT_MS, planSearch, probePeer, type Probes, retryAtClientPort, sameAddress } from '@balsa/host/internal'
+import {
+  type Place,
+  PROBE_TIMEOUT_MS,
+  planSearch,
+  probePeer,
+  type Probes,
+  retryAtClientPort,
+  sameAddress,
+  tokenIdOf,
+} from '@balsa/host/internal'
 import { asMemberId, BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
 import { type BootstrapOptions, type Discovery, findStartingPoint, ownEntry, type PeerState } from '@balsa/raft/internal'
 import { drawId, formatId, type Logger, type ServerConfig } from '@balsa/server'
@@ -87,6 +96,7 @@ function searchOf(
     joins,
     addresses: urls.map((url) => url.replace(/^\w+:\/\//, '')),
     initial: { clusterId, memberId, members },
+    tokenId: tokenIdOf(config.clusterToken),
     // As in etcd, the first member of a new cluster listens without waiting for the others.
     aloneAfterMs: joins ? Infinity : waitForAllMembersMs,
     waitForAllMs: waitForAllMembersMs,

@@ -57,7 +57,7 @@ export class ClientStore extends ManagedStore {
   /** Resolves when the cluster has a quorum. */
   static async open(options: Options, context: OpenContext): Promise<ClientStore> {
     const { id, dataDir, openTimeoutMs = DEFAULT_OPEN_TIMEOUT_MS } = options
-    const access = new SecretAccess(options)
+    const access = new SecretAccess(options, context.warn)
     requireNetwork('connect to a cluster')
     const stored = dataDir ? await findIdentity(new NodeFileSystem(), dataDir, crc32) : null
     const role = `this instance is a client, because ${id ? `members does not list ${JSON.stringify(id)}` : 'it has no id'}`

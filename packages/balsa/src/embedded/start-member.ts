@@ -55,7 +55,7 @@ function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { si
     // Polling would take CPU time from the application.
     busyPolling: false,
     peerTls: cluster?.certificates ?? null,
-    ...(cluster === null ? {} : { advertisePeer: cluster.own.address }),
+    ...(cluster === null ? {} : { advertisePeer: cluster.own.address, clusterToken: cluster.token }),
     ...(cluster?.secret === undefined ? {} : { peerSecret: cluster.secret, peerPreviousSecret: cluster.previousSecret }),
     ...(client === null ? {} : { advertiseClient: client.address }),
     logger: logger ?? fallback,

@@ -20,6 +20,11 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
   /**
+   * If true, opening fails with DATA_DIRECTORY if `dataDir` is on the root file system or in memory. Set it in a container, so that a
+   * missing volume is not taken for a lost disk. Default false.
+   */
+  readonly requireVolume?: boolean
+  /**
    * Maps each instance's name to the `host:port` of its peer port. It must be the same on all instances when the cluster first starts;
    * later it only tells an instance where the others are. Without `id` and `members`, the store is a single node with no peer port.
    */
@@ -78,11 +83,12 @@ export interface MemberOrClientOptions extends Omit<OpenStoreOptions, 'id' | 'da
 }
 
 const CLUSTER_ONLY = ['id', 'members', 'joinAs', 'join', 'listen', 'secret', 'previousSecret', 'tls', 'tlsFiles', 'clusterToken'] as const
-const TUNING = ['maxLogBytes', 'maxHistoryBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecure'] as const
+const TUNING = ['maxLogBytes', 'maxHistoryBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecure', 'requireVolume'] as const
 
 const OPTIONS: OptionKinds<OpenStoreOptions> = {
   dataDir: 'string',
   waitForDataDirMs: 'number',
+  requireVolume: 'boolean',
   ...CLUSTER_OPTIONS,
   clientIfUnlisted: 'boolean',
   join: 'boolean',

@@ -13,6 +13,11 @@ export interface OperatingOptions {
   readonly dataDir: string
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
+  /**
+   * If true, opening fails with DATA_DIRECTORY if `dataDir` is on the root file system or in memory. Set it in a container, so that a
+   * missing volume is not taken for a lost disk. Default false.
+   */
+  readonly requireVolume?: boolean
   /** If true, a member with an empty directory waits until a running cluster lists it, and never bootstraps a new one. Default false. */
   readonly join?: boolean
   /** How long a member with an empty directory waits for a cluster to join, in ms. May be Infinity. Default 30,000. */
@@ -37,6 +42,7 @@ export interface OperatingCalls extends Omit<MembershipCalls, 'transferLeadershi
 export const OPERATING_OPTIONS: OptionKinds<OperatingOptions> = {
   dataDir: 'string',
   waitForDataDirMs: 'number',
+  requireVolume: 'boolean',
   join: 'boolean',
   openTimeoutMs: 'number',
   signal: 'signal',

@@ -19,5 +19,6 @@ export { mayStartWorkers, notPermitted, requireNetwork } from '../runtime/permis
 export { bindContext, boundLogger, inSingleContext, outsideContext } from '../runtime/async-context.js'
 export { tablesPath } from '../storage/engine-files.js'
 export { bindOptions, guardMethods, openGuarded } from '../runtime/context-boundary.js'
-export { pskClientConnect } from '../net/peer-psk.js'
+export { OtherTokenError, pskClientConnect } from '../net/peer-psk.js'
 export type { Connect } from '../net/sockets.js'
+export { DEFAULT_CLUSTER_TOKEN, tokenIdOf } from '../net/cluster-token.js'

@@ -45,9 +45,10 @@ export class MemberTransport extends TcpTransport {
 
   constructor(plan: NetworkPlan, { peers, view, ...parts }: TransportParts) {
     const { access, place } = plan
+    const { tokenId } = access
     // A waiting member counts as undecided, or a node that brings data would take the waiting majority for a second cluster.
     const port = access.port(() =>
-      this.#state === 'waiting' ? emptyJson(place.clusterId, false) : viewJson(view(), this.#former?.entries),
+      this.#state === 'waiting' ? emptyJson(place.clusterId, false) : { ...viewJson(view(), this.#former?.entries), tokenId },
     )
     const [listen, ...more] = access.listeners
     const settings = plan.settings()
@@ -57,6 +58,7 @@ export class MemberTransport extends TcpTransport {
       ...settings,
       ...parts,
       addressHints,
+      tokenId,
       memory: peers,
       listen,
       sockets: port.socketsFor(listen),

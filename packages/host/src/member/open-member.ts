@@ -13,6 +13,7 @@ import {
 } from '@balsa/raft/internal'
 import { type DataDirectory, type LockedDirectory, lockDataDirectory } from '../fs/data-directory.js'
 import { type DirectoryWait, whenUnlocked } from '../fs/directory-wait.js'
+import { requireVolume } from '../fs/volume.js'
 import type { ListenAddress } from '../net/address.js'
 import { tryListening } from '../net/sockets.js'
 import { nodePorts } from './node-ports.js'
@@ -30,6 +31,7 @@ const NAME_ERRORS = new Set<unknown>(['ENOTFOUND', 'EAI_AGAIN', 'EADDRNOTAVAIL']
 
 interface Premises extends DirectoryWait {
   readonly dataDir: string
+  readonly requireVolume?: boolean | undefined
   /** Null for a single node without a peer port. */
   readonly access: PeerAccess | null
   readonly clientListeners?: readonly ListenAddress[]
@@ -53,6 +55,7 @@ export async function openMember<Parts, Front extends MemberFront, Result>(
   premises: Premises,
   plan: (ports: NodePorts) => Promise<MemberPlan<Parts, Front, Result>>,
 ): Promise<Result> {
+  if (premises.requireVolume === true) await requireVolume(premises.dataDir)
   const lock = await lockAndAnnounce(premises)
   try {
     // Check the ports before the bootstrap, because the cluster id is derived from the addresses.

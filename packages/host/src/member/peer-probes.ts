@@ -1,12 +1,13 @@
 /**
  * The probes with which a starting member queries its peers: `GET /members` on a peer port, or `GET /status` on a client port.
  *
- *   running    200 { clusterId, memberId, kind, established, yields, members: [{ id, name, address, clientAddress, role, met }] }
+ *   running    200 { clusterId, memberId, kind, established, yields, tokenId, members: [{ id, name, address, clientAddress, role, met }] }
  *   undecided  200 { clusterId, members: [], undecided: true }
  *   starting   503 { starting: true, hasData }
  *
  * IDs are hexadecimal. Only stores serve `/status`. `/status` and release 0.2.0 omit `kind`, `established` and `met`. Releases up to
  * 0.3.0 omit `yields`, and the fields of a 503. Releases up to 0.4.0 omit `memberId` on the peer port.
+ * `tokenId` is a number. It is omitted by a member that states no cluster token, by `/status`, and by releases up to 0.5.0.
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
@@ -61,12 +62,13 @@ function readStarting(body: string): PeerState {
 
 function readState(body: string): PeerState {
   try {
-    const { clusterId: id, memberId, undecided, kind = 'store', established, yields, former, members } = JSON.parse(body) as Fields
+    const { clusterId: id, memberId, undecided, kind = 'store', established, yields, former, tokenId, members } = JSON.parse(body) as Fields
     const clusterId = readId(id)
     if (undecided === true) return { type: 'undecided', clusterId }
     const listed = (members as readonly Fields[]).map(readMember)
     const view = { clusterId, kind: readString(kind), established: established !== false, members: listed }
     if (Array.isArray(former)) Object.assign(view, { former: former.map(readString) })
+    if (typeof tokenId === 'number') Object.assign(view, { tokenId })
     const responder = memberId === undefined ? {} : { memberId: asMemberId(readId(memberId)) }
     return { type: 'running', ...view, ...responder, ...(yields === true ? { yields } : {}) }
   } catch {
@@ -97,6 +99,8 @@ function readId(value: unknown): number {
 /** Where a member listens for its peers, and how it connects to them. */
 export interface PeerAccess {
   readonly listeners: readonly [Listener, ...Listener[]]
+  /** A hash of the cluster token that the member states, if any. */
+  readonly tokenId?: number | undefined
   /** Creates the peer port. `answer` supplies the response to a probe. */
   port(answer: () => object | null): PeerPort
 }

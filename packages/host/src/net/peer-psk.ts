@@ -11,6 +11,9 @@
  *
  * A client names its secret by fingerprint, and asks for the ALPN protocol CLIENT_ALPN. If the listener agrees, the connection is served
  * like one to a client port.
+ *
+ * A side that states a cluster token lists two more protocols before that one: one that names the token, then OTHER_TOKEN_ALPN. They agree
+ * on the latter exactly if both state a token and the tokens differ. Both then close the connection.
  */
 import { constants, hkdfSync } from 'node:crypto'
 import { connect, createServer, type TLSSocket } from 'node:tls'
@@ -24,6 +27,7 @@ const MIN_SECRET_BYTES = 32
 /** The PSK identity, which is sent in plain text and also labels the key derivation. It is part of the protocol. */
 const IDENTITY = 'balsa-peer-1'
 const CLIENT_ALPN = 'balsa-client'
+const OTHER_TOKEN_ALPN = `${CLIENT_ALPN}/other-token`
 const NO_CLIENTS = 'this port accepts no clients: it belongs to replicate or Replica.open, or to a store older than 0.5.0'
 /** Node's PSK callbacks work only with the SHA-256 suites. */
 const TLS_OPTIONS = {
@@ -65,6 +69,16 @@ const namedOffer = (secret: string | Uint8Array): Offer => ({
   psk: keyOf(secret),
 })
 
+const clientProtocols = (tokenId: number | undefined): string[] =>
+  tokenId === undefined ? [CLIENT_ALPN] : [`${CLIENT_ALPN}/${tokenId}`, OTHER_TOKEN_ALPN, CLIENT_ALPN]
+
+/** The error of a client's socket if the member states another cluster token. */
+export class OtherTokenError extends Error {
+  constructor() {
+    super('the member states another clusterToken')
+  }
+}
+
 /** Dials with `first`, and switches between the two offers whenever a handshake with that address fails. */
 function connectWith(first: Offer, second: Offer, alpn: { readonly ALPNProtocols?: string[] } = {}): Connect {
   const offers = new Map<string, Offer>()
@@ -77,7 +91,8 @@ function connectWith(first: Offer, second: Offer, alpn: { readonly ALPNProtocols
     const socket = connect({ host, port, path, ...TLS_OPTIONS, ...alpn, ...rejectCertificates, pskCallback: () => offer }, () => {
       socket.off('error', switchOffer)
       if (!usedKey(socket)) socket.destroy(new Error('the peer did not authenticate with the shared secret'))
-      else if (alpn.ALPNProtocols !== undefined && socket.alpnProtocol !== CLIENT_ALPN) socket.destroy(new Error(NO_CLIENTS))
+      else if (socket.alpnProtocol === OTHER_TOKEN_ALPN) socket.destroy(new OtherTokenError())
+      else if (alpn.ALPNProtocols !== undefined && !socket.alpnProtocol) socket.destroy(new Error(NO_CLIENTS))
       else onReady()
     })
     socket.once('connect', () => socket.prependOnceListener('error', switchOffer))
@@ -86,8 +101,8 @@ function connectWith(first: Offer, second: Offer, alpn: { readonly ALPNProtocols
 }
 
 /** Returns how a client dials peer ports. Throws as {@link requireSecret}. */
-export function pskClientConnect(secret: string | Uint8Array, previous: string | Uint8Array = secret): Connect {
-  const dial = connectWith(namedOffer(secret), namedOffer(previous), { ALPNProtocols: [CLIENT_ALPN] })
+export function pskClientConnect(secret: string | Uint8Array, previous: string | Uint8Array = secret, tokenId?: number): Connect {
+  const dial = connectWith(namedOffer(secret), namedOffer(previous), { ALPNProtocols: clientProtocols(tokenId) })
   return (target, onReady) => {
     const socket = dial(target, onReady).once('error', explainHandshake)
     return socket.once('secureConnect', () => socket.off('error', explainHandshake))
@@ -103,7 +118,7 @@ function explainHandshake(error: NodeJS.ErrnoException): void {
 }
 
 /** Returns sockets secured by the secret. Any holder of it, or of `previous`, can act as any member. Throws as {@link requireSecret}. */
-export function pskPeerSockets(secret: string | Uint8Array, previous: string | Uint8Array = secret): PeerSockets {
+export function pskPeerSockets(secret: string | Uint8Array, previous: string | Uint8Array = secret, tokenId?: number): PeerSockets {
   const usual = { identity: IDENTITY, psk: keyOf(previous) }
   const named = namedOffer(secret)
   const accepted = [usual, named, namedOffer(previous)]
@@ -114,13 +129,14 @@ export function pskPeerSockets(secret: string | Uint8Array, previous: string | U
         {
           ...TLS_OPTIONS,
           ...SOCKET_OPTIONS,
-          ...(onClient === undefined ? {} : { ALPNProtocols: [CLIENT_ALPN] }),
+          ...(onClient === undefined ? {} : { ALPNProtocols: clientProtocols(tokenId) }),
           handshakeTimeout: DEFAULT_LIMITS.handshakeTimeoutMs,
           pskCallback: (_socket, identity) => accepted.find((key) => key.identity === identity)?.psk ?? null,
         },
         (socket) => {
           if (!usedKey(socket)) socket.destroy()
-          else if (socket.alpnProtocol === CLIENT_ALPN) onClient?.(socket)
+          else if (socket.alpnProtocol === OTHER_TOKEN_ALPN) socket.on('error', () => undefined).destroySoon()
+          else if (socket.alpnProtocol) onClient?.(socket)
           else onConnection(socket)
         },
       ).on('tlsClientError', explainHandshake),

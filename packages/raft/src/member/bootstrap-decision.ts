@@ -2,7 +2,7 @@
 import { BalsaError } from '../base/errors.js'
 import { formatId, type Identity, type Member, type MemberId } from '../base/types.js'
 import { diskReplaced, removed } from './advice.js'
-import { type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
+import { areOtherTokens, type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
 import { describeKind, type StateKind } from './directory-kind.js'
 
 export interface StartingPoint extends Identity {
@@ -20,6 +20,8 @@ export interface StartPlan {
   readonly sameAddress?: (a: string, b: string) => boolean
   /** The starting point derived from the options alone. If it has no members, this member expects to be added under its id. */
   readonly initial: StartingPoint
+  /** A hash of the cluster token that this member states, if any. */
+  readonly tokenId?: number | undefined
   /** If true, the member only joins an existing cluster and never bootstraps one. */
   readonly joins: boolean
   /**
@@ -57,15 +59,15 @@ export const SETTLE_MS = 3000
 
 type Running = Peer & { readonly state: ClusterView }
 
+const runningAmong = (peers: readonly Peer[]): readonly Running[] =>
+  peers.flatMap(({ state, ...peer }) => (state?.type === 'running' ? [{ ...peer, state }] : []))
+
 export function decide(given: StartPlan, peers: readonly Peer[]): Decision {
   const plan = given.replacementId === undefined ? given : { ...given, aloneAfterMs: Infinity, waitForAllMs: Infinity }
   if (peers.some(({ state }) => state === null)) return { ...withoutCluster(plan, peers), afterMs: Infinity }
-  const running = peers.flatMap(({ state, ...peer }) => (state?.type === 'running' ? [{ ...peer, state }] : []))
-  const foreign = running.find(({ state }) => state.kind !== plan.kind)
-  if (foreign !== undefined) {
-    const reason = `${describePeer(foreign)} runs ${describeKind(foreign.state.kind)}, not ${describeKind(plan.kind)}`
-    return { outcome: new BalsaError('CONFIG', reason, { hint: 'Give each of them peer ports of its own.' }), afterMs: 0, reason }
-  }
+  const running = runningAmong(peers)
+  const refusal = refusalOfStrangers(plan, running)
+  if (refusal !== null) return refusal
   const configured = running.filter(({ state }) => state.members.length > 0)
   const established = configured.filter(({ state }) => state.established)
   // An established cluster takes precedence over a bootstrap that has held no election.
@@ -75,6 +77,21 @@ export function decide(given: StartPlan, peers: readonly Peer[]): Decision {
   const decision = informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
   const bootstraps = !plan.joins && decision.outcome === plan.initial && established.length === 0
   return bootstraps ? waitingForAll(plan, peers, decision) : decision
+}
+
+/** Refuses a list with the address of another kind of program, or of a cluster that states another token. */
+function refusalOfStrangers({ kind, tokenId }: StartPlan, running: readonly Running[]): Decision | null {
+  const otherKind = running.find(({ state }) => state.kind !== kind)
+  if (otherKind !== undefined) {
+    const reason = `${describePeer(otherKind)} runs ${describeKind(otherKind.state.kind)}, not ${describeKind(kind)}`
+    return { outcome: new BalsaError('CONFIG', reason, { hint: 'Give each of them peer ports of its own.' }), afterMs: 0, reason }
+  }
+  // Until its first election, a peer's token may be a mistake that is about to be corrected.
+  const otherToken = running.find(({ state }) => state.established && areOtherTokens(tokenId, state.tokenId))
+  if (otherToken === undefined) return null
+  const reason = `${describePeer(otherToken)} belongs to a cluster with another token`
+  const hint = 'Correct that address in the member list, or give this member the same cluster token as the others.'
+  return { outcome: new BalsaError('CONFIG', reason, { hint }), afterMs: 0, reason }
 }
 
 /** Delays a bootstrap while some members are missing. A running peer that has held no election counts as part of the same bootstrap. */
@@ -114,9 +131,43 @@ export function ownEntry(plan: StartPlan, { members }: ClusterView): ListedMembe
   return fresh.findLast(isHere) ?? fresh.at(-1) ?? named.at(-1) ?? members.find((member) => member.name === '' && isHere(member))
 }
 
+/** Whether the member responds at one of the listed addresses. Releases up to 0.4.0 do not say their id. */
+const responds = (member: Member, { clusterId }: ClusterView, running: readonly Running[]): boolean =>
+  running.some(
+    ({ name, state }) =>
+      state.clusterId === clusterId && (state.memberId === undefined ? name === member.name : state.memberId === member.id),
+  )
+
+/**
+ * Whether a majority of the view's voters responds at the listed addresses. Otherwise the view may come from one wrong address. Voters that
+ * the list does not name, such as those added later, are not counted. `name` is the member without data.
+ */
+export function hasListedMajority(name: string, view: ClusterView, peers: readonly Peer[]): boolean {
+  const running = runningAmong(peers)
+  const isListed = (member: Member): boolean => peers.some((peer) => peer.name === member.name) || responds(member, view, running)
+  const voters = view.members.filter((member) => member.role !== 'learner' && (member.name === name || isListed(member)))
+  // Count names, because a witness and its replacement have the same role.
+  const count = (members: readonly Member[]): number => new Set(members.map((member) => member.name)).size
+  return 2 * count(voters.filter((member) => member.name !== name && responds(member, view, running))) > count(voters)
+}
+
+/** Says why a member without data waits while `hasListedMajority` is false. */
+export function needsMajority(name: string, { clusterId }: ClusterView, peers: readonly Peer[]): string {
+  const present = runningAmong(peers).filter(({ state }) => state.clusterId === clusterId)
+  const missing = listMissing(
+    peers.filter((peer) => present.every((other) => other.name !== peer.name)),
+    true,
+  )
+  return (
+    `${name} has no data, and can replace itself only while a majority runs with its data at the listed addresses` +
+    `${missing && `; missing ${missing}`}. Check the member list. ` +
+    'If a majority has lost its data, keep the remaining directories and run balsactl recover'
+  )
+}
+
 /** Decides for a member with `replaceLostDisk` that a cluster lists. Null if it has certainly never run under the listed id. */
 function asReplacement(plan: StartPlan, peers: readonly Peer[], established: readonly Running[]): Decision | null {
-  const { name, replacementId, sameAddress = Object.is } = plan
+  const { name, replacementId } = plan
   if (replacementId === undefined) return null
   // A list with a new address gives another cluster id, so recognize the cluster by its names.
   const views = established.flatMap(({ name: responder, state }) => {
@@ -124,31 +175,14 @@ function asReplacement(plan: StartPlan, peers: readonly Peer[], established: rea
     const isOurs = state.clusterId === plan.initial.clusterId || state.members.some((member) => member.name === responder)
     return own !== undefined && isOurs ? [{ ...state, own }] : []
   })
-  if (views[0] === undefined) return null
-  const responds = (member: Member): boolean =>
-    established.some((peer) => (peer.state.memberId === undefined ? peer.name === member.name : peer.state.memberId === member.id))
   const hasRun = views.some(({ own }) => own.met !== false)
   // A voter that has run and does not respond may be the only one that has met this member.
-  const isSilentVoter = (member: ListedMember): boolean => member.met === true && member.role !== 'learner' && !responds(member)
-  const mayHaveRun = views.some(({ members }) => members.some((member) => member.name !== name && isSilentVoter(member)))
-  if (!hasRun && !mayHaveRun) return null
-  const isMissing = (member: Member): boolean =>
-    member.name === name ||
-    (!responds(member) && peers.some((peer) => peer.name === member.name && sameAddress(peer.address, member.address)))
-  const mayHaveMajority = views.some(({ members }) => {
-    // Count names, because a witness and its replacement have the same role.
-    const count = (some: readonly ListedMember[]): number => new Set(some.flatMap((one) => (one.role === 'learner' ? [] : one.name))).size
-    return 2 * count(members.filter((member) => !isMissing(member))) > count(members)
-  })
-  const outcome = { clusterId: views[0].clusterId, memberId: replacementId, members: [] }
-  const missing = listMissing(
-    peers.filter((peer) => established.every((other) => other.name !== peer.name)),
-    true,
-  )
-  const reason =
-    `${name} has no data, and can replace itself only while a majority runs with its data${missing && `; missing ${missing}`}. ` +
-    'If a majority has lost its data, keep the remaining directories and run balsactl recover'
-  if (!mayHaveMajority) return { outcome, afterMs: Infinity, reason }
+  const hasSilentVoter = (view: ClusterView): boolean =>
+    view.members.some((one) => one.name !== name && one.met === true && one.role !== 'learner' && !responds(one, view, established))
+  if (views[0] === undefined || !(hasRun || views.some(hasSilentVoter))) return null
+  const confirmed = views.find((view) => hasListedMajority(name, view, peers))
+  const outcome = { clusterId: (confirmed ?? views[0]).clusterId, memberId: replacementId, members: [] }
+  if (confirmed === undefined) return { outcome, afterMs: Infinity, reason: needsMajority(name, views[0], peers) }
   return { outcome, afterMs: hasRun ? 0 : SETTLE_MS, reason: `${name} may have run before, with another data directory` }
 }
 
@@ -199,6 +233,7 @@ function asUnlisted(plan: StartPlan, peer: Running): Decision {
 function listMissing(missing: readonly Peer[], joins: boolean): string {
   const why = (state: PeerState | null): string => {
     if (state === null || state.type === 'unreachable') return state?.reason ?? 'no response yet'
+    if (state.type === 'running' && joins && state.established) return 'it is part of another cluster'
     return state.type === 'starting' || joins ? 'it is not part of a cluster yet' : 'it has other members or another clusterToken'
   }
   return missing.map((peer) => `${describePeer(peer)}: ${why(peer.state)}`).join('; ')

@@ -6,13 +6,16 @@ import { BalsaError, messageOf } from '../base/errors.js'
 import type { Configuration, Member, MemberId } from '../base/types.js'
 import { INTRODUCE } from '../replica/peer-list.js'
 import type { Replica } from '../replica/replica.js'
-import { describePeer, entryOf, type PeerState } from './cluster-view.js'
+import { hasListedMajority, needsMajority } from './bootstrap-decision.js'
+import { type ClusterView, describePeer, entryOf, type PeerState } from './cluster-view.js'
 import type { Discovery, MemberPorts } from './options.js'
 import { REPLACE, REPLACE_TIMEOUTS } from './replacement-grant.js'
 
 type Ports = Pick<MemberPorts, 'clock' | 'logger' | 'name' | 'identity'> & { readonly discovery: Discovery }
 /** How far the entry that gives this member its place must have got. */
 type Stage = 'commitIndex' | 'appliedIndex'
+
+type PeerView = ClusterView & { readonly address: string }
 
 const POLL_MS = 50
 const NO_LEADER = 'no leader responds: a majority must run with its data'
@@ -82,9 +85,16 @@ export class ReplacementRequest {
   }
 
   async #ask(): Promise<string | null> {
-    const { name, discovery } = this.#ports
+    const { name, discovery, identity } = this.#ports
     const replica = this.#replica
-    const members = await this.#findMembers()
+    const peers = await Promise.all(discovery.peers.map(async (peer) => ({ ...peer, state: await discovery.probe(peer.address) })))
+    const views = peers.flatMap(({ state, address }) =>
+      state.type === 'running' && state.clusterId === identity.clusterId ? [{ ...state, address }] : [],
+    )
+    // Check the majority again, because the list may have changed since this directory was created.
+    const mayAsk = (view: ClusterView): boolean => view.members.some(({ id }) => id === replica.id) || hasListedMajority(name, view, peers)
+    if (views[0] !== undefined && !views.some(mayAsk)) return needsMajority(name, views[0], peers)
+    const members = membersIn(views)
     const others = members.filter((member) => member.name !== name)
     if (this.#isRunning) replica[INTRODUCE](others)
     // Probe the former member too: the others may not reach it, and it answers no peer call while it opens or repairs its files.
@@ -104,21 +114,6 @@ export class ReplacementRequest {
     return results.includes(null) ? null : results.filter(Boolean).join('; ') || NO_LEADER
   }
 
-  /** Returns the members that the listed peers know, each at the address at which it responded, if it did. Omits former addresses. */
-  async #findMembers(): Promise<readonly Member[]> {
-    const { discovery, identity } = this.#ports
-    const probed = await Promise.all(discovery.peers.map(async (peer) => ({ ...peer, state: await discovery.probe(peer.address) })))
-    const views = probed.flatMap(({ state, address }) =>
-      state.type === 'running' && state.clusterId === identity.clusterId ? [{ ...state, address }] : [],
-    )
-    const members = new Map(views.flatMap((view) => view.members).map((member) => [member.id, member]))
-    return [...members.values()]
-      .map((member) => ({ ...member, address: (views.find(({ memberId }) => memberId === member.id) ?? member).address }))
-      .filter(
-        (member) => views.some(({ memberId }) => memberId === member.id) || !views.some(({ former }) => former?.includes(entryOf(member))),
-      )
-  }
-
   /** Describes a member's refusal. Empty if it tells nothing, and null if this member was added by other means. */
   #explain(member: Member, error: unknown): string | null {
     if (!(error instanceof BalsaError)) return messageOf(error)
@@ -133,3 +128,13 @@ export class ReplacementRequest {
 
 const isLiving = ({ id }: Member, state: PeerState): boolean =>
   state.type === 'running' ? state.memberId === id : state.type === 'starting' && state.hasData === true
+
+/** Returns the members that the listed peers know, each at the address at which it responded, if it did. Omits former addresses. */
+function membersIn(views: readonly PeerView[]): readonly Member[] {
+  const members = new Map(views.flatMap((view) => view.members).map((member) => [member.id, member]))
+  return [...members.values()]
+    .map((member) => ({ ...member, address: (views.find(({ memberId }) => memberId === member.id) ?? member).address }))
+    .filter(
+      (member) => views.some(({ memberId }) => memberId === member.id) || !views.some(({ former }) => former?.includes(entryOf(member))),
+    )
+}

@@ -1,6 +1,7 @@
 /** The flags that say which cluster a member forms or joins, and under which peer address. */
 import { isIP } from 'node:net'
 import { formatAddress, parseAddress, preferredAddresses } from '@balsa/host'
+import { DEFAULT_CLUSTER_TOKEN } from '@balsa/host/internal'
 import type { Member, MemberId } from '@balsa/raft'
 import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
 import { parseDuration } from './duration.js'
@@ -22,6 +23,8 @@ export interface Bootstrap extends ClusterIdentity {
   readonly peerAddresses?: ReadonlyMap<MemberId, readonly string[]>
   /** Whether --initial-cluster is set. Without it, `members` holds only this member. */
   readonly hasMemberList?: boolean
+  /** The value of --initial-cluster-token, unless it is the default. */
+  readonly clusterToken?: string
   /** What to do with an empty data directory: bootstrap a cluster, or join a running one. */
   readonly state: 'new' | 'existing'
   /** Client addresses of the cluster to join. */
@@ -44,7 +47,7 @@ const MAX_NAME_LENGTH = 253
 const MAX_INITIAL_MEMBERS = 15
 
 /** The identity of an unnamed single-member cluster. `openStore` uses it too, so that balsad can open the same directory. */
-export const DEFAULT_IDENTITY = { name: 'default', token: 'balsa-cluster', peerAddress: '127.0.0.1:2380' } as const
+export const DEFAULT_IDENTITY = { name: 'default', token: DEFAULT_CLUSTER_TOKEN, peerAddress: '127.0.0.1:2380' } as const
 
 /** Returns the IDs and member list of the default single-member cluster. */
 export function soleMember(): ClusterIdentity {
@@ -97,6 +100,7 @@ export function readBootstrap(settings: Settings, context: Context): Bootstrap {
     advertisePeerUrls: advertised.map((url) => formatUrl(url, tlsByDefault)),
     peerAddresses: new Map([...cluster].map(([member, urls]) => [memberIdOf(token, member), addressesOf(urls)])),
     ...(listed.has(name) ? { hasMemberList: true } : {}),
+    ...(token === DEFAULT_IDENTITY.token ? {} : { clusterToken: token }),
     state,
     join,
     ...(replaceLostDisk ? { replaceLostDisk } : {}),

@@ -41,6 +41,8 @@ export interface ServerConfig extends Bootstrap {
   /** The log size that triggers a snapshot. -1 turns snapshots off. */
   readonly maxLogBytes: number
   readonly waitForDataDirMs?: number
+  /** Whether the data directory must be on a volume. Default false. */
+  readonly requireVolume?: boolean
   readonly maxHistoryBytes?: number
   readonly snapshotBytesPerSecond: number
   readonly maxRequestBytes: number
@@ -113,6 +115,7 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
   return {
     name,
     dataDir,
+    ...(settings.boolean('require-volume') ? { requireVolume: true } : {}),
     ...(settings.has('wait-for-data-dir') ? { waitForDataDirMs: settings.integer('wait-for-data-dir') } : {}),
     ...(walDir === null ? {} : { walDir }),
     ...(peerSecretFile === null ? {} : { peerSecretFile }),

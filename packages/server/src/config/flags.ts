@@ -57,6 +57,7 @@ const MEMBER = {
       "How long a member with an empty data directory waits for all of --initial-cluster before it bootstraps, or 'forever'. Default: no wait.",
     ),
   ),
+  'require-volume': own(toggle('Refuse a data directory on the root file system or in memory, as in a container that misses its volume.')),
   'wait-for-data-dir': own(
     integer(
       'duration',
@@ -83,7 +84,7 @@ const LISTENERS = {
 
 const CLUSTER = {
   'initial-cluster': text('name=url,...', 'Peer URLs of all initial members, the same on each. Default: this member alone.'),
-  'initial-cluster-token': text('token', 'Gives different ids to clusters with the same member names.', 'balsa-cluster'),
+  'initial-cluster-token': text('token', 'Keeps clusters with the same member names apart.', 'balsa-cluster'),
   'initial-cluster-state': choice('state', ['new', 'existing'], 'new', 'On an empty data directory: bootstrap a cluster, or join one.'),
   join: own(text('host:port,...', 'Client addresses of the cluster to join. Run balsactl member add first.')),
   'replace-lost-disk': own(

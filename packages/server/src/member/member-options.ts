@@ -22,6 +22,8 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly dataDir: string
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
+  /** If true, the start fails with DATA_DIRECTORY if `dataDir` is on the root file system or in memory. Default false. */
+  readonly requireVolume?: boolean
   /** Directory of the write-ahead log. Default: `dataDir`. */
   readonly walDir?: string
   /** Highest cluster version that this member announces; 1 keeps a rollback to 0.1.0 possible. Default: the newest. */
@@ -38,6 +40,8 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly allowRename?: boolean
   /** The cluster's id, the same on every member. */
   readonly clusterId: number
+  /** The cluster token that this member states. It admits no new member, and no client with the secret, that states another. */
+  readonly clusterToken?: string
   /** This member's id. */
   readonly memberId: MemberId
   /**

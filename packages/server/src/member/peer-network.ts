@@ -1,5 +1,5 @@
 import { PeerPort, pskPeerSockets, type TcpTransportOptions, tlsPeerSockets } from '@balsa/host'
-import type { PeerAccess, Place } from '@balsa/host/internal'
+import { type PeerAccess, type Place, tokenIdOf } from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'
 import type { PeerMetrics } from '../base/metrics/peer-metrics.js'
 import type { MemberOptions, MemberSettings } from './member-options.js'
@@ -8,13 +8,15 @@ import { transportLog } from './member-watch.js'
 /** Creates the peer port. `members` supplies the member list that joining members request. */
 export function peerPortOf(options: MemberOptions, clock: Clock, members: () => object | null = () => null): PeerPort {
   const { listenPeer, morePeerListeners = [], peerTls, peerSecret, insecure = false } = options
-  const secure =
-    peerSecret === undefined ? (peerTls ? tlsPeerSockets(peerTls) : null) : pskPeerSockets(peerSecret, options.peerPreviousSecret)
+  const withSecret =
+    peerSecret === undefined ? null : pskPeerSockets(peerSecret, options.peerPreviousSecret, tokenIdOf(options.clusterToken))
+  const secure = withSecret ?? (peerTls ? tlsPeerSockets(peerTls) : null)
   return new PeerPort({ listeners: [listenPeer, ...morePeerListeners], secure, insecure, clock, members })
 }
 
 export const accessOf = (options: MemberOptions, clock: Clock): PeerAccess => ({
   listeners: [options.listenPeer, ...(options.morePeerListeners ?? [])],
+  tokenId: tokenIdOf(options.clusterToken),
   port: (members) => peerPortOf(options, clock, members),
 })
 
