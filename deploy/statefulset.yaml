@@ -1,5 +1,11 @@
 # Three members with mTLS for clients and a shared secret between peers.
 # It needs the Secret "balsa", which docs/deployment.md describes.
+#
+# Members without data only join the others. To create a new, empty cluster:
+#
+#   kubectl create configmap balsa-first-start --from-literal=BALSA_INITIAL_CLUSTER_STATE=new
+#   kubectl apply -f statefulset.yaml && kubectl rollout status statefulset/balsa
+#   kubectl delete configmap balsa-first-start
 apiVersion: v1
 kind: Service
 metadata:
@@ -74,6 +80,7 @@ spec:
             - balsad
             - --name=$(POD)
             - --data-dir=/var/lib/balsa/data
+            - --require-volume
             - --initial-cluster=balsa-0=http://balsa-0.balsa:2380,balsa-1=http://balsa-1.balsa:2380,balsa-2=http://balsa-2.balsa:2380
             - --initial-cluster-token=$(NAMESPACE)
             - --listen-peer-urls=http://0.0.0.0:2380
@@ -88,7 +95,11 @@ spec:
             - --election-timeout=1s
             # The kubelet has no client certificate. This port serves only probes and metrics.
             - --listen-metrics-urls=http://0.0.0.0:2381
+          envFrom:
+            - configMapRef: { name: balsa-first-start, optional: true }
           env:
+            # The lowest precedence: BALSA_INITIAL_CLUSTER_STATE overrides it.
+            - { name: ETCD_INITIAL_CLUSTER_STATE, value: existing }
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
           ports:

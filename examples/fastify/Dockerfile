@@ -7,5 +7,7 @@ COPY *.mjs ./
 USER 1000
 ENV HTTP_HOST=0.0.0.0
 ENV PEER_LISTEN=0.0.0.0:7000
+# A member whose data directory is not on a volume fails, instead of storing data that ends with its container.
+ENV REQUIRE_VOLUME=true
 EXPOSE 3000 7000
 CMD ["node", "server.mjs"]

@@ -1,4 +1,7 @@
-# Three members with volumes, and any number of clients: docker compose up --wait --scale web=10
+# Three members with volumes, and any number of clients.
+#
+#   JOIN=false docker compose up --wait       # only to create a new, empty shop
+#   docker compose up --wait --scale web=10
 name: shop
 
 x-instance: &instance
@@ -9,8 +12,9 @@ x-instance: &instance
     MEMBERS: '{"a":"a:7000","b":"b:7000","c":"c:7000"}'
     BALSA_SECRET: ${BALSA_SECRET:?}
     BALSA_PREVIOUS_SECRET: ${BALSA_PREVIOUS_SECRET:-}
-    # Set it to true once the cluster exists.
-    JOIN: ${JOIN:-false}
+    CLUSTER_TOKEN: ${CLUSTER_TOKEN:-}
+    # Store JOIN=false in no file: members that have all lost their volumes would start an empty shop.
+    JOIN: ${JOIN:-true}
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:3000/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 10s
@@ -21,17 +25,17 @@ services:
     <<: *instance
     hostname: a
     ports: ["127.0.0.1:3001:3000"]
-    volumes: ["a:/app/data"]
+    volumes: ["data-a:/app/data"]
   b:
     <<: *instance
     hostname: b
     ports: ["127.0.0.1:3002:3000"]
-    volumes: ["b:/app/data"]
+    volumes: ["data-b:/app/data"]
   c:
     <<: *instance
     hostname: c
     ports: ["127.0.0.1:3003:3000"]
-    volumes: ["c:/app/data"]
+    volumes: ["data-c:/app/data"]
   # MEMBERS does not list the host names of these containers, so they are clients.
   web:
     <<: *instance
@@ -39,7 +43,8 @@ services:
     deploy:
       replicas: 3
 
+# Compose takes a volume name of one letter for a Windows drive.
 volumes:
-  a:
-  b:
-  c:
+  data-a:
+  data-b:
+  data-c:

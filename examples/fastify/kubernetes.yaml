@@ -1,13 +1,17 @@
 # Three members in a StatefulSet, and any number of clients in a Deployment. Set the image in both.
 # It needs the Secret "shop", with the key BALSA_SECRET.
+#
+# Members without data wait for the others. To create a new, empty shop:
+#
+#   kubectl create configmap shop-first-start --from-literal=JOIN=false
+#   kubectl apply -f kubernetes.yaml && kubectl rollout status statefulset/shop
+#   kubectl delete configmap shop-first-start
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: shop
 data:
   MEMBERS: '{"shop-0":"shop-0.shop-members:7000","shop-1":"shop-1.shop-members:7000","shop-2":"shop-2.shop-members:7000"}'
-  # Set it to "true" once the cluster exists.
-  JOIN: "false"
 ---
 apiVersion: v1
 kind: Service
@@ -61,6 +65,7 @@ spec:
           image: registry.example.com/shop:1
           envFrom:
             - configMapRef: { name: shop }
+            - configMapRef: { name: shop-first-start, optional: true }
             - secretRef: { name: shop }
           readinessProbe:
             httpGet: { path: /ready, port: 3000 }

@@ -14,18 +14,21 @@ const { signal } = stop
 const stopRequested = once(signal, 'abort')
 for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort())
 
-const cluster = env.MEMBERS && {
+// With only one of the two variables, openStore fails instead of opening a store of its own.
+const cluster = (env.MEMBERS || env.BALSA_SECRET) && {
   id,
-  members: JSON.parse(env.MEMBERS),
+  members: env.MEMBERS ? JSON.parse(env.MEMBERS) : undefined,
   listen: env.PEER_LISTEN,
   secret: env.BALSA_SECRET,
   previousSecret: env.BALSA_PREVIOUS_SECRET || undefined,
-  join: env.JOIN === 'true',
+  clusterToken: env.CLUSTER_TOKEN || undefined,
+  join: env.JOIN !== 'false',
   clientIfUnlisted: true,
   replaceLostDisk: true,
   openTimeoutMs: Infinity,
 }
-const store = await openStore({ dataDir: `./data/${id}`, logger: app.log, signal, ...cluster })
+const requireVolume = env.REQUIRE_VOLUME === 'true'
+const store = await openStore({ dataDir: `./data/${id}`, requireVolume, logger: app.log, signal, ...cluster })
 
 // A real shop would call its mail service here.
 const worker = sendMails(store, (mail) => app.log.info({ mail }, 'mail sent'))

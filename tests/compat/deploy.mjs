@@ -37,6 +37,12 @@ export async function run({ cluster, checks }) {
     const options = { cwd: join(root, 'deploy'), env: { PEER_SECRET: 'example', BALSA_SECRET: 'example' } }
     await checks.check(line, async () => equal(await execute(program, args, options), { code: 0, out: '', err: '' }))
   }
+  await checks.check('Compose reads each volume of the shop as a named volume at /app/data', async () => {
+    const args = ['--file', join(root, 'examples/fastify/compose.yaml'), 'config', '--format=json']
+    const { services } = JSON.parse((await execute('docker-compose', args, { env: { BALSA_SECRET: 'example' } })).out)
+    for (const id of ['a', 'b', 'c'])
+      equal(services[id].volumes, [{ type: 'volume', source: `data-${id}`, target: '/app/data', volume: {} }])
+  })
   const [endpoint] = cluster.endpoints
   equal((await execute('etcdctl', [`--endpoints=${endpoint}`, 'put', 'a', 'b'])).out, 'OK\n')
   const input = await (await fetch(`http://${endpoint}/metrics`)).text()

@@ -57,11 +57,16 @@ export async function platform(directory, project, ids, domain = '') {
     }
   }
 
-  /** Resolves when the instance is ready. An instance that exits is not restarted. @param {string} id @param {object} env */
-  async function start(id, env) {
+  /** An instance that exits is not restarted. @param {string} id @param {object} env @param {readonly string[]} [entryPoint] */
+  function launch(id, env, entryPoint = []) {
     mkdirSync(volumeOf(id), { recursive: true })
-    running.set(id, hostOf(id).start([...CONTAINER, id, project, volumeOf(id), ...command], { ...image, ...env }))
-    await processOf(id).until('Server listening', 90_000)
+    running.set(id, hostOf(id).start([...CONTAINER, id, project, volumeOf(id), ...entryPoint, ...command], { ...image, ...env }))
+    return processOf(id)
+  }
+
+  /** Resolves when the instance is ready. @param {string} id @param {object} env */
+  async function start(id, env) {
+    await launch(id, env).until('Server listening', 90_000)
     await eventually(`${id} to be ready`, async () => (await call(id, 'GET', '/ready')).status === 200)
     serving.add(id)
   }
@@ -82,5 +87,6 @@ export async function platform(directory, project, ids, domain = '') {
     setNames(names())
   }
 
-  return { hub, serving, call, start, stop, loseHost, hostOf, processOf, volumeOf, logs: () => [...running.keys()].map(logOf).join('\n') }
+  const logs = () => [...running.keys()].map(logOf).join('\n')
+  return { hub, serving, call, launch, start, stop, loseHost, hostOf, processOf, volumeOf, logs }
 }

@@ -1,7 +1,7 @@
 // @ts-check
 /** Runs the tutorial's shop from the installed tarball, with the settings of its deployment files. Needs the npm registry. */
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -21,6 +21,7 @@ const CLIENTS = ['web1', 'web2', 'web3']
 const ALL = [...MEMBERS, ...CLIENTS]
 const OLD_SECRET = '0123456789abcdef'.repeat(4)
 const NEW_SECRET = 'fedcba9876543210'.repeat(4)
+const FIRST_START = { BALSA_SECRET: OLD_SECRET, JOIN: 'false' }
 const BUYERS = 3
 const STOCK = 1_000_000
 const ORDER = { item: 'tea', email: 'ann@example.com' }
@@ -78,7 +79,7 @@ function startLoad({ serving, call }) {
 
 /** @param {Shop} shop @param {ReturnType<typeof startLoad>} load */
 async function disturb({ start, stop, loseHost, call, serving, processOf }, { sells }) {
-  const settings = { BALSA_SECRET: OLD_SECRET }
+  const settings = { ...FIRST_START }
   const launch = (/** @type {string} */ id) => start(id, service(id, settings).environment)
   const leader = () => eventually('a leader', async () => (await call('a', 'GET', '/ready')).body?.leader)
   await sells('at the start')
@@ -88,7 +89,7 @@ async function disturb({ start, stop, loseHost, call, serving, processOf }, { se
   await Promise.all(CLIENTS.map(launch))
   await sells('with new clients')
 
-  // The leader goes first, and before JOIN is set. The next host is lost as soon as the last one sells.
+  // The leader goes first, and with the JOIN of the first start. The next host is lost as soon as the last one sells.
   for (const id of new Set([await leader(), ...MEMBERS])) {
     await loseHost(id)
     await launch(id)
@@ -154,7 +155,7 @@ async function audit({ hub, call, volumeOf }, { orders, unknownOrders, cups, unk
 
 test('six instances of compose.yaml lose no order through scaling, lost hosts, a new secret and kill -9', options, async (t) => {
   const shop = await platform(scratch(t), project, [...ALL, '', '', ''])
-  await Promise.all(ALL.map((id) => shop.start(id, service(id, { BALSA_SECRET: OLD_SECRET }).environment)))
+  await Promise.all(ALL.map((id) => shop.start(id, service(id, FIRST_START).environment)))
   assert.equal((await shop.call('web1', 'POST', '/stock/tea', { add: STOCK })).body, STOCK)
   const load = startLoad(shop)
   try {
@@ -171,13 +172,47 @@ test('six instances of compose.yaml lose no order through scaling, lost hosts, a
   await Promise.all(ALL.map((id) => shop.stop(id, 'SIGINT')))
 })
 
+/** @param {ReturnType<Shop['launch']>} instance @param {RegExp} error */
+async function fails(instance, error) {
+  assert.equal(await instance.ended, 1)
+  assert.match(instance.err, error)
+}
+
+test('the usual mistakes stop a deploy of compose.yaml, and lose nothing', options, async (t) => {
+  const shop = await platform(scratch(t), project, [...MEMBERS, 'web1'])
+  const shipped = (/** @type {string} */ id) => service(id, { BALSA_SECRET: OLD_SECRET }).environment
+  await Promise.all(MEMBERS.map((id) => shop.start(id, service(id, FIRST_START).environment)))
+  assert.equal((await shop.call('a', 'POST', '/stock/tea', { add: 1 })).body, 1)
+  await fails(shop.launch('web1', { ...shipped('web1'), MEMBERS: '' }), /members is missing/)
+
+  await shop.stop('c', 'SIGINT')
+  const inMemory = ['sh', '-ec', 'mount -t tmpfs tmpfs data; exec "$@"', 'sh']
+  await fails(shop.launch('c', shipped('c'), inMemory), /not on a volume/)
+  await shop.start('c', shipped('c'))
+
+  await Promise.all(MEMBERS.map((id) => shop.stop(id, 'SIGINT')))
+  for (const id of MEMBERS) renameSync(shop.volumeOf(id), `${shop.volumeOf(id)}.kept`)
+  await Promise.all(MEMBERS.map((id) => shop.launch(id, shipped(id)).until('no running cluster to join', 90_000)))
+  for (const id of MEMBERS) {
+    await shop.stop(id, 'SIGKILL')
+    rmSync(shop.volumeOf(id), { recursive: true })
+    renameSync(`${shop.volumeOf(id)}.kept`, shop.volumeOf(id))
+  }
+  await Promise.all(MEMBERS.map((id) => shop.start(id, shipped(id))))
+  assert.equal((await shop.call('b', 'POST', '/stock/tea', { add: 1 })).body, 2)
+
+  await shop.stop('c', 'SIGINT')
+  await shop.launch('c', { ...shipped('c'), REQUIRE_VOLUME: 'false' }, inMemory).until('Server listening', 90_000)
+  assert.equal((await shop.call('c', 'POST', '/stock/tea', { add: 1 })).body, 3)
+})
+
 test('the pods of kubernetes.yaml form one shop, and pass their probes', options, async (t) => {
   const objects = parseAllDocuments(read('kubernetes.yaml')).map((document) => document.toJS())
   const { ConfigMap, StatefulSet, Deployment } = Object.fromEntries(objects.map((object) => [object.kind, object]))
   const pods = [...Array(StatefulSet.spec.replicas).fill(StatefulSet), Deployment]
   const ids = pods.map(({ metadata }, at) => `${metadata.name}-${at}`)
   const shop = await platform(scratch(t), project, ids, `.${StatefulSet.spec.serviceName}`)
-  await Promise.all(ids.map((id) => shop.start(id, { ...ConfigMap.data, BALSA_SECRET: OLD_SECRET })))
+  await Promise.all(ids.map((id) => shop.start(id, { ...ConfigMap.data, ...FIRST_START })))
   for (const [at, id] of ids.entries()) {
     assert.equal((await shop.call(id, 'POST', '/stock/tea', { add: 1 })).body, at + 1)
     const { port, path } = pods[at].spec.template.spec.containers[0].readinessProbe.httpGet

@@ -18,7 +18,7 @@ const read = (/** @type {string} */ name) => readFileSync(join(root, 'deploy', n
 /** Mounts what a container engine would: the secrets, and a data volume with the mode that fsGroup gives it. */
 const MOUNTS = `
 mount -t tmpfs tmpfs /run; for at in /run/secrets /run/balsa; do mkdir $at; mount --bind "$1" $at; done
-mount -t tmpfs tmpfs /var/lib; mkdir -m 2775 /var/lib/balsa`
+mount -t tmpfs tmpfs /var/lib; mkdir /var/lib/balsa; mount --bind "$(mktemp -d -p "$1")" /var/lib/balsa; chmod 2775 /var/lib/balsa`
 
 /**
  * Starts the members, writes on each host and reads everything back.
@@ -67,10 +67,12 @@ test('starts a cluster from statefulset.yaml, and passes its probes', { skip }, 
     .map((document) => document.toJS())
     .find(({ kind }) => kind === 'StatefulSet')
   const [container] = spec.template.spec.containers
+  /** @type {{ name: string, value: string }[]} */
+  const fixed = container.env.filter((/** @type {object} */ variable) => 'value' in variable)
   const members = Array.from({ length: spec.replicas }, (_, at) => ({
     names: `balsa-${at}.${spec.serviceName} balsa-${at}.${spec.serviceName}.apps.svc`,
     command: container.command.map((/** @type {string} */ word) => word.replace('$(POD)', `balsa-${at}`).replace('$(NAMESPACE)', 'apps')),
-    env: {},
+    env: { ...Object.fromEntries(fixed.map(({ name, value }) => [name, value])), BALSA_INITIAL_CLUSTER_STATE: 'new' },
   }))
   const { first } = await deploy(directory, members, [
     '--endpoints=https://localhost:2379',
