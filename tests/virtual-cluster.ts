@@ -68,7 +68,11 @@ export class VirtualCluster {
       identity: { clusterId: CLUSTER_ID, memberId },
       name,
       members: initialIds.map(memberOf),
-      network: { createTransport: () => this.network.transport(memberId), aloneAfterMs: () => 0 },
+      network: {
+        createTransport: () => this.network.transport(memberId),
+        aloneAfterMs: () => 0,
+        probe: async () => ({ type: 'unreachable', reason: 'no peer port' }),
+      },
       serve: () => FRONT,
       ...options,
     })
