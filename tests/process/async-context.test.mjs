@@ -51,6 +51,10 @@ const STORE_CALLBACKS = {
     return other(() => view.get('shared'))
   },
   'Coordination.lead.body SessionStore.lead.body': (store, spy) => store.lead('leader', async () => spy()),
+  'Store.channel.parse SessionStore.channel.parse': (store, spy) => {
+    const channel = store.channel('shared', spy)
+    return other(() => channel.publish(1))
+  },
   'Mirror.json.parse': async (store, spy) => {
     const view = (await other(() => store.mirror('shared'))).json(spy)
     other(() => view.get('shared'))

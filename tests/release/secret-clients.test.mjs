@@ -33,3 +33,24 @@ test('a client with the secret is told that a 0.4.0 member is too old, and works
     for (const store of stores.reverse()) await store.close()
   }
 })
+
+test('windows, channels and the time left work through a 0.5.0 member', { timeout: 60_000 }, async (context) => {
+  /** @type {typeof current} */
+  const previous = await import(pathToFileURL(releasedBuild('0.5.0').index).href)
+  const { directory, members: all } = await appDirectory(context)
+  const [members, secret] = [{ a: all.a }, 's'.repeat(32)]
+  const member = await previous.openStore({ dataDir: join(directory, 'a'), id: 'a', members, secret })
+  const client = await current.connect({ members, secret })
+  try {
+    await member.put('n', '4')
+    const { value, remainingMs } = await client.increment('n', 1, { windowMs: 3_600_000 })
+    assert.deepEqual([value, remainingMs], [5, 3_600_000])
+    assert.ok(Number((await client.getWithTtl('n'))?.remainingMs) <= remainingMs)
+    const messages = await client.channel('c').subscribe()
+    await client.channel('c').publish('hello')
+    assert.equal((await messages.next()).value, 'hello')
+  } finally {
+    await client.close()
+    await member.close()
+  }
+})

@@ -70,6 +70,12 @@ export {
   type Updater,
   type UpdateTransaction,
   type Watch,
+  type Channel,
+  type ConvertingChannel,
+  type JsonPage,
+  type PageOptions,
+  type WindowOptions,
+  type WithTtl,
 } from '@balsa/kv'
 export type {
   AddedJob,

@@ -14,7 +14,7 @@ const WRITES = 60
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
 
 describe('a real cluster', () => {
-  it('delivers every watch event once and in order when the leader stops', async () => {
+  it('delivers every watch event and message once and in order when the leader stops', async () => {
     await using watching = await connect({ endpoints: cluster.endpoints })
     await using writing = await connect({ endpoints: cluster.endpoints, deadlineMs: 30_000 })
     const { revision } = await writing.put('first', '')
@@ -25,15 +25,19 @@ describe('a real cluster', () => {
         if (seen.length === 2 * WRITES) return
       }
     })()
+    const messages = await watching.channel('c').subscribe()
     const happened: string[] = []
     for (let at = 0; at < WRITES; at++) {
+      const publishing = writing.channel('c').publish(at)
       if (at === WRITES / 3) await cluster.members.find((member) => member.status().role === 'leader')?.close()
       const keys = [`k/${at}/a`, `k/${at}/b`]
       const done = await writing.transaction({ success: keys.map((key) => ({ type: 'put', key, value: 'x' })) })
       happened.push(...keys.map((key) => `${done.revision} ${key}`))
+      await publishing
     }
     await watcher
     expect(seen).toEqual(happened)
+    for (let at = 0; at < WRITES; at++) expect((await messages.next()).value).toBe(at)
   })
 
   it('expires leases while no client writes', async () => {

@@ -10,16 +10,22 @@ export type {
   LockOptions,
 } from './libraries/coordination/index.js'
 export type {
+  Channel,
+  ConvertingChannel,
   ConvertingJsonStore,
   GetManyOptions,
   IncrementOptions,
+  JsonPage,
   JsonStore,
   ManyUpdater,
   Namespace,
+  PageOptions,
   Store,
   UpdateOptions,
   Updater,
   UpdateTransaction,
+  WindowOptions,
+  WithTtl,
 } from './api/convenience/types.js'
 export type { JsonInput, JsonOf } from './model/json.js'
 export type { JsonEvent, StartWatchOptions, Watch } from './api/store-types.js'

@@ -31,6 +31,7 @@ const NAMESPACE: Rules = {
   mirror: { returns: () => MIRROR },
   queue: { bindsOptions: true, returns: () => QUEUE },
   cron: WORKER,
+  channel: {},
 }
 
 const STORE: Rules = {

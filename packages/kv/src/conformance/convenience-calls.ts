@@ -1,4 +1,4 @@
-import type { Namespace, Store } from '../api/convenience/types.js'
+import type { Namespace, Store, WindowOptions } from '../api/convenience/types.js'
 import { keyText, type WatchEvent } from '../api/store-types.js'
 import { all, equal, refuses } from './store-assertions.js'
 
@@ -76,6 +76,48 @@ const cases: Record<string, (store: Store) => Promise<void>> = {
     await refuses(store.increment('n', 0.5), 'INVALID', 'a fractional amount')
     await refuses(store.increment('n', Number.MAX_SAFE_INTEGER), 'TOO_LARGE', 'an overflow')
     equal(await store.getMany(['n', 'text']), ['n=2', 'text=1.5'], 'unchanged')
+  },
+  async 'a counter in a window always gets a TTL, keeps it, and reports the time left'(store) {
+    const view = store.namespace('a/')
+    const hit = async (key: string, windowMs: number) => {
+      const { value, remainingMs } = await view.increment(key, 1, { windowMs })
+      return [value, Math.ceil(remainingMs / HOUR_MS)]
+    }
+    equal([...(await hit('n', HOUR_MS)), ...(await hit('n', 2 * HOUR_MS))], [1, 1, 2, 1], 'a new key, and a longer window')
+    await view.increment('refunded', -1)
+    await view.increment('refunded', 1, { ttlMs: HOUR_MS })
+    equal(await leaseOf(store, 'a/refunded'), 0n, 'ttlMs leaves an existing key alone')
+    equal(await hit('refunded', 2 * HOUR_MS), [1, 2], 'a key without a TTL')
+    equal((await store.leaseInfo(await leaseOf(store, 'a/refunded')))?.ttlMs, 2 * HOUR_MS, 'its new TTL')
+    await view.put('text', 'x')
+    await refuses(hit('text', HOUR_MS), 'INVALID', 'a value that is no number')
+    await refuses(hit('n', 0), 'INVALID', 'a window of 0')
+    await refuses(view.increment('n', 1, { windowMs: HOUR_MS, ttlMs: HOUR_MS } as WindowOptions), 'INVALID', 'both options')
+    equal([await view.get('n'), await leaseOf(store, 'a/text')], ['n=2', 0n], 'unchanged')
+  },
+  async 'getWithTtl returns the value and the time left'(store) {
+    const view = store.namespace('a/')
+    await view.put('lasting', '1')
+    await view.put('expiring', '2', { ttlMs: HOUR_MS })
+    const [lasting, missing] = [await view.getWithTtl('lasting'), await view.getWithTtl('missing')]
+    equal([lasting, lasting?.remainingMs === Number.POSITIVE_INFINITY, missing], ['lasting=1', true, null], 'keys without a TTL')
+    const expiring = await view.json().getWithTtl('expiring')
+    equal([expiring?.value, Math.ceil((2 * (expiring?.remainingMs ?? 0)) / HOUR_MS)], [2, 2], 'an expiring key')
+  },
+  async 'a channel delivers later messages in order, to its own namespace only'(store) {
+    const [chat, other] = [store.namespace('a/').channel<number>('chat'), store.channel<number>('chat')]
+    await chat.publish(0)
+    const [first, second, outside] = await Promise.all([chat.subscribe(), chat.subscribe(), other.subscribe()])
+    for (const message of [1, 2, 2]) await chat.publish(message)
+    await other.publish(9)
+    for (const messages of [first, second]) {
+      const seen = []
+      for await (const message of messages) if (seen.push(message) === 3) break
+      equal(seen, [1, 2, 2], 'the messages')
+    }
+    equal([(await outside.next()).value, await all(store.json().entries())], [9, []], 'the other namespace, and a JSON view')
+    await outside.close()
+    await refuses(chat.publish(Number.NaN), 'INVALID', 'no JSON')
   },
   async 'concurrent updates lose nothing and need at most two attempts each'(store) {
     let attempts = 0

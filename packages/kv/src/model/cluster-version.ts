@@ -7,7 +7,7 @@
  *     3        0.3.0    9 to 11   4               5
  *     4        0.4.0    9 to 12   5               6
  *     5        0.5.0    9 to 12   6               7
- *     6        0.6.0    9 to 12   7               8
+ *     6        0.6.0    9-12, 14  7               8
  *
  * version-rules.ts in the raft package names the rules of each version.
  */

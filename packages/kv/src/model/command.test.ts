@@ -28,6 +28,14 @@ const plain: fc.Arbitrary<Command> = fc.oneof(
     stamp,
     lease: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n),
   }),
+  fc.record({
+    type: fc.constant('increment' as const),
+    stamp: fc.tuple(stamp, fc.boolean()).map(([plain, isOrdered]) => (plain !== null && isOrdered ? { ...plain, isOrdered } : plain)),
+    key: bytes,
+    by: fc.maxSafeInteger(),
+    ttlMs: natural,
+    isWindow: fc.constant(true),
+  }),
   fc.constant({ type: 'advance' as const }),
   fc.record({
     type: fc.constant('auth' as const),
@@ -108,6 +116,8 @@ describe('command codec', () => {
     expect(code([7, 4])).toBe('VERSION_MISMATCH')
     expect(code([8, 4])).toBe('VERSION_MISMATCH')
     expect(code([10, 4])).toBe('VERSION_MISMATCH')
+    for (const kind of [4, 24]) expect([code([13, kind]), code([15, kind])]).toEqual(['VERSION_MISMATCH', 'VERSION_MISMATCH'])
+    expect([code([14, 4]), code([12, 24])]).toEqual(['VERSION_MISMATCH', 'VERSION_MISMATCH'])
     expect(code([9, 99])).toBe('VERSION_MISMATCH')
     expect(code([])).toBe('MALFORMED')
     expect(code([9, 2, 0])).toBe('MALFORMED')

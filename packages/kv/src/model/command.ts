@@ -22,25 +22,31 @@
  *     expiringPut   (11) stamp | bytes key | bytes value | varint ttlMs: a put with a TTL
  *     acquire       (11) stamp | bytes key | bytes value | varint ttlMs | 8 bytes lease
  *     clock         (11) varint term | varint wallMs
+ *     windowIncrement (14) stamp | with a session: u8 ordered | bytes key | signed by | varint ttlMs: an increment in a window
  *     as            string user | u8 kind | body: wraps any command with its user ('' for the members themselves)
  *     stamp         varint session (0 = none) | with a session: varint sequence | varint firstUnanswered
  *
- * A write with an ordered stamp has format 12, and the same kind and body as without one.
+ * A write of an earlier format that has an ordered stamp has format 12, and the same kind and body as without one.
  * A command is always written in the oldest format that can express it, so that new clients work with old members. A member that meets an
  * unknown format or kind must stop: skipping the command would be a silent divergence.
  */
 import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { RULE_VERSIONS } from '@balsa/raft/internal'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
-import type { AuthChange } from './auth-state.js'
+import type { Command, Expected, KeyWriteCommand, WriteCommand, WriteStamp } from './command-types.js'
 import { CLIENT_NONCE_BYTES } from './limits.js'
-import { type RaisedAlarm, readAlarm, writeAlarm } from './alarms.js'
+import { readAlarm, writeAlarm } from './alarms.js'
 import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
-import { hasTtl, keyRefusal, type Refusal, sizeRefusal, ttlRefusal, type Txn, txnRefusal, txnBytes } from './txn.js'
+import { hasTtl, keyRefusal, type Refusal, sizeRefusal, ttlRefusal, txnRefusal, txnBytes } from './txn.js'
 import { MAX_CLUSTER_VERSION, newerVersion, requireSupported } from './cluster-version.js'
 import { isKeyLease, queueKey } from './lease-ids.js'
 
+export type * from './command-types.js'
+
 const formatOf = (clusterVersion: number): number => 8 + clusterVersion
+
+/** Cluster version 5 added no command. */
+const FORMATS: ReadonlySet<number> = new Set([1, 2, 3, 4, 6].map(formatOf))
 
 const Kind = {
   openSession: 1,
@@ -66,183 +72,8 @@ const Kind = {
   expiringPut: 21,
   acquire: 22,
   clock: 23,
+  windowIncrement: 24,
 } as const
-
-/**
- * The request ID that makes a write exactly-once (thesis, section 6.3). The state machine keeps the session's results from
- * `firstUnanswered` on; the client promises never to retry an earlier write.
- */
-export interface WriteStamp {
-  readonly session: number
-  /** 1, 2, 3 ... within the session; the same for every attempt of one write. */
-  readonly sequence: number
-  readonly firstUnanswered: number
-  /** If true, the write is refused with OUT_OF_ORDER until the previous sequence number has a result or is below `firstUnanswered`. */
-  readonly isOrdered?: boolean
-}
-
-/** The conditions of a compareAndPut. At least one must be given, and all that are given must hold. */
-export interface Expected {
-  /** The revision of the key's last write, 0 for a missing key, or null for no condition. */
-  readonly modRevision: number | null
-  /** The current value, or null for no condition. A missing key never matches. */
-  readonly value: Uint8Array | null
-}
-
-export interface OpenSessionCommand {
-  readonly type: 'openSession'
-  readonly ttlMs: number
-  /** Random bytes that deduplicate retries: opening again with the nonce of a live session returns that session. */
-  readonly clientNonce: Uint8Array
-}
-
-export interface SessionCommand {
-  readonly type: 'closeSession' | 'keepAlive'
-  readonly session: number
-}
-
-interface Stamped {
-  /** Null for at-least-once semantics: a retry is applied again. */
-  readonly stamp: WriteStamp | null
-}
-
-interface Write extends Stamped {
-  readonly key: Uint8Array
-}
-
-export interface PutCommand extends Write {
-  readonly type: 'put' | 'append'
-  readonly value: Uint8Array
-  /** Only for a put: the key expires after this TTL, through a lease of its own (see lease-ids.ts). */
-  readonly ttlMs?: number
-}
-
-export interface DeleteCommand extends Write {
-  readonly type: 'delete'
-}
-
-export interface CompareAndPutCommand extends Write {
-  readonly type: 'compareAndPut'
-  readonly expected: Expected
-  readonly value: Uint8Array
-}
-
-export interface TxnCommand extends Stamped {
-  readonly type: 'txn'
-  readonly txn: Txn
-}
-
-/** Makes the revisions below `revision` unreadable. */
-export interface CompactCommand extends Stamped {
-  readonly type: 'compact'
-  readonly revision: number
-}
-
-export interface LeaseGrantCommand extends Stamped {
-  readonly type: 'leaseGrant'
-  /** The 64-bit lease id, or 0n to let the store choose one. */
-  readonly lease: bigint
-  readonly ttlMs: number
-}
-
-export interface LeaseCommand extends Stamped {
-  readonly type: 'leaseRevoke' | 'leaseKeepAlive'
-  readonly lease: bigint
-}
-
-export interface AdvanceCommand {
-  readonly type: 'advance'
-}
-
-/** Proposed by the leader when it exceeds its quota, and when it is back below it. */
-export interface SpaceCommand {
-  readonly type: 'space'
-  readonly full: boolean
-}
-
-/** Raises or clears an alarm. Idempotent. */
-export interface AlarmCommand {
-  readonly type: 'alarm'
-  readonly raise: boolean
-  readonly alarm: RaisedAlarm
-}
-
-export interface AuthCommand {
-  readonly type: 'auth'
-  readonly change: AuthChange
-}
-
-/** Proposed by each new leader, and when all members support a higher cluster version. Never accepted from a client. */
-export interface EpochCommand {
-  readonly type: 'epoch'
-  readonly clusterVersion: number
-  /** Random, below 2^52. */
-  readonly id: number
-  readonly maxHistoryBytes: number
-  /** True if the leader has seen no other leader since its process started, which indicates a restart of the whole cluster. */
-  readonly restarted: boolean
-}
-
-/** Adds to a value that holds a decimal integer. An absent key counts as 0; an existing key keeps its lease. */
-export interface IncrementCommand extends Write {
-  readonly type: 'increment'
-  readonly by: number
-  /** If not 0, a key that this command creates gets a new lease with this TTL. */
-  readonly ttlMs: number
-}
-
-/** Moves the revision to `max(revision + by, atLeast)` without changing any key. Needs the root role. */
-export interface BumpRevisionCommand extends Stamped {
-  readonly type: 'bumpRevision'
-  readonly by: number
-  readonly atLeast: number
-  readonly markCompacted: boolean
-}
-
-/**
- * Grants a lease and puts its key into the lock queue whose prefix is `key`. The result is a transaction result without responses:
- * `revision` is the key's create revision, and `succeeded` is true if the queue had no other key, so that the lock is acquired.
- */
-interface AcquireCommand extends Write {
-  readonly type: 'acquire'
-  readonly value: Uint8Array
-  readonly ttlMs: number
-  readonly lease: bigint
-}
-
-/** Logs the wall-clock time of the leader of `term` (mvcc/key-clock.ts). Ignored in any other term, and never accepted from a client. */
-interface ClockCommand {
-  readonly type: 'clock'
-  readonly term: number
-  readonly wallMs: number
-}
-
-export type KeyWriteCommand = PutCommand | DeleteCommand | CompareAndPutCommand
-/** The commands that can carry a stamp. */
-export type WriteCommand =
-  | KeyWriteCommand
-  | TxnCommand
-  | CompactCommand
-  | LeaseGrantCommand
-  | LeaseCommand
-  | IncrementCommand
-  | BumpRevisionCommand
-  | AcquireCommand
-export type ModelCommand = Exclude<WriteCommand, KeyWriteCommand> | AdvanceCommand | SpaceCommand | AlarmCommand
-export type Command = (
-  | OpenSessionCommand
-  | SessionCommand
-  | WriteCommand
-  | AdvanceCommand
-  | SpaceCommand
-  | AlarmCommand
-  | AuthCommand
-  | EpochCommand
-  | ClockCommand
-) & {
-  /** The user that the receiving member authenticated, or '' for the members themselves. Checked only while authentication is enabled. */
-  readonly user?: string
-}
 
 const NO_WRITES: ReadonlySet<Command['type']> = new Set([
   'openSession',
@@ -261,6 +92,7 @@ export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES
 /** The lowest cluster version whose members can apply the command. */
 export function requiredVersion(command: Command): number {
   const { type } = command
+  if (isWindowIncrement(command)) return RULE_VERSIONS.windowCounters
   if ('stamp' in command && command.stamp?.isOrdered === true) return RULE_VERSIONS.orderedWrites
   if (type === 'clock' || isExpiringPut(command) || (type === 'txn' && hasTtl(command.txn))) return RULE_VERSIONS.keyExpiry
   if (type === 'auth' && command.change.type === 'raiseRevision') return RULE_VERSIONS.raisedAuthRevision
@@ -270,6 +102,12 @@ export function requiredVersion(command: Command): number {
 }
 
 const isExpiringPut = (command: Command): boolean => command.type === 'put' && command.ttlMs !== undefined
+const isWindowIncrement = (command: Command): boolean => command.type === 'increment' && command.isWindow === true
+
+function kindOf(command: Command): number {
+  if (isExpiringPut(command)) return Kind.expiringPut
+  return isWindowIncrement(command) ? Kind.windowIncrement : Kind[command.type]
+}
 
 const FLAG_REVISION = 1
 const FLAG_VALUE = 2
@@ -307,7 +145,7 @@ export function encodeCommand(command: Command): Uint8Array {
     writer.u8(Kind.as)
     writer.string(command.user)
   }
-  writer.u8(isExpiringPut(command) ? Kind.expiringPut : Kind[command.type])
+  writer.u8(kindOf(command))
   switch (command.type) {
     case 'openSession':
       if (command.clientNonce.length !== CLIENT_NONCE_BYTES)
@@ -347,12 +185,17 @@ export function encodeCommand(command: Command): Uint8Array {
   return taken()
 }
 
+function encodeStamp(command: WriteCommand): void {
+  const { stamp } = command
+  writer.varint(stamp?.session ?? 0)
+  if (stamp === null) return
+  writer.varint(stamp.sequence)
+  writer.varint(stamp.firstUnanswered)
+  if (isWindowIncrement(command)) writer.boolean(stamp.isOrdered === true)
+}
+
 function encodeWrite(command: WriteCommand): void {
-  writer.varint(command.stamp?.session ?? 0)
-  if (command.stamp !== null) {
-    writer.varint(command.stamp.sequence)
-    writer.varint(command.stamp.firstUnanswered)
-  }
+  encodeStamp(command)
   if (command.type === 'txn') return writeTxn(writer, command.txn)
   if (command.type === 'compact') return writer.varint(command.revision)
   if (command.type === 'bumpRevision') {
@@ -389,7 +232,7 @@ function encodeWrite(command: WriteCommand): void {
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new ByteReader(bytes, 'command')
   const format = reader.u8('format')
-  if (format < formatOf(1) || format > formatOf(4)) throw unsupported(`command format ${format}`)
+  if (!FORMATS.has(format)) throw unsupported(`command format ${format}`)
   const first = reader.u8('kind')
   const user = first === Kind.as ? reader.string('user') : undefined
   const kind = user === undefined ? first : reader.u8('kind')
@@ -404,7 +247,8 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return user === undefined ? command : { ...command, user }
 }
 
-const decoderOf = (version: number): typeof decodeBody => (version === 2 ? decodeVersion2 : version === 3 ? decodeVersion3 : decodeBody)
+const DECODERS: Readonly<Record<number, typeof decodeBody>> = { 2: decodeVersion2, 3: decodeVersion3, 6: decodeVersion6 }
+const decoderOf = (version: number): typeof decodeBody => DECODERS[version] ?? decodeBody
 
 /** The cluster version that introduced a kind. */
 const firstVersionOf = (kind: number): number => (kind >= Kind.expiringPut ? 3 : kind >= Kind.epoch ? 2 : 1)
@@ -497,6 +341,13 @@ function decodeVersion3(reader: ByteReader, kind: number): Command {
   return { type: 'acquire', stamp, key, value, ttlMs, lease: readLease(reader) }
 }
 
+function decodeVersion6(reader: ByteReader, kind: number): Command {
+  if (kind !== Kind.windowIncrement) throw unsupported(`command kind ${kind} in format ${formatOf(6)}`)
+  const plain = decodeStamp(reader)
+  const stamp = plain !== null && reader.boolean('ordered') ? { ...plain, isOrdered: true } : plain
+  return { type: 'increment', stamp, key: reader.bytes('key'), by: readSigned(reader, 'by'), ttlMs: reader.varint('ttlMs'), isWindow: true }
+}
+
 function decodeSession(reader: ByteReader): number {
   const session = reader.varint('session')
   if (session === 0) reader.fail('session', '0 is not a session')
@@ -536,6 +387,7 @@ export function refusalOf(command: Command, clusterVersion = 1): Refusal | null 
     case 'leaseGrant':
       return ttlRefusal(command.ttlMs)
     case 'increment':
+      if (command.isWindow === true && command.ttlMs === 0) return { code: 'INVALID', message: 'a window must last at least 1 ms' }
       return keyRefusal(command.key) ?? ttlRefusal(command.ttlMs)
     case 'acquire':
       if (command.lease <= 0n || isKeyLease(command.lease)) return { code: 'INVALID', message: `a lock cannot have lease ${command.lease}` }

@@ -68,7 +68,8 @@ export type CommandResult =
   /** `ttlMs` is 0 if the lease does not exist. */
   | { readonly type: 'leaseKept'; readonly lease: bigint; readonly ttlMs: number; readonly revision: number }
   | { readonly type: 'advanced' }
-  | { readonly type: 'incremented'; readonly value: number; readonly metadata: KeyMetadata }
+  /** Only an increment in a window has `remainingMs`. */
+  | { readonly type: 'incremented'; readonly value: number; readonly metadata: KeyMetadata; readonly remainingMs?: number }
   | { readonly type: 'refused'; readonly code: RefusalCode }
 
 const Kind = {
@@ -86,6 +87,7 @@ const Kind = {
   leaseKept: 12,
   advanced: 13,
   incremented: 14,
+  incrementedInWindow: 15,
 } as const
 
 export function writeMetadata(writer: ByteWriter, metadata: KeyMetadata): void {
@@ -111,7 +113,7 @@ const readOptionalMetadata = (reader: ByteReader, field: string): KeyMetadata | 
   reader.boolean(field) ? readMetadata(reader) : null
 
 export function writeResult(writer: ByteWriter, result: CommandResult): void {
-  writer.u8(Kind[result.type])
+  writer.u8(result.type === 'incremented' && result.remainingMs !== undefined ? Kind.incrementedInWindow : Kind[result.type])
   switch (result.type) {
     case 'sessionOpened':
       writer.varint(result.session)
@@ -153,7 +155,9 @@ export function writeResult(writer: ByteWriter, result: CommandResult): void {
       return writer.varint(result.deleted)
     case 'incremented':
       writeSigned(writer, result.value)
-      return writeMetadata(writer, result.metadata)
+      writeMetadata(writer, result.metadata)
+      if (result.remainingMs !== undefined) writer.varint(result.remainingMs)
+      return
     case 'advanced':
       return
     default:
@@ -199,6 +203,13 @@ export function readResult(reader: ByteReader): CommandResult {
       return { type: 'leaseRevoked', revision: reader.varint('revision'), deleted: reader.varint('deleted') }
     case Kind.incremented:
       return { type: 'incremented', value: readSigned(reader, 'value'), metadata: readMetadata(reader) }
+    case Kind.incrementedInWindow:
+      return {
+        type: 'incremented',
+        value: readSigned(reader, 'value'),
+        metadata: readMetadata(reader),
+        remainingMs: reader.varint('remainingMs'),
+      }
     case Kind.advanced:
       return { type: 'advanced' }
     default:

@@ -150,6 +150,12 @@ export class LeaseWrites {
     return this.#set(this.#freeKeyLease(), ttlMs, timeMs + ttlMs).id
   }
 
+  /** The time until a lease ends; 0 if it is overdue or missing. */
+  remainingMs(id: bigint, timeMs: number): number {
+    const lease = leaseOf(this.#batch, id)
+    return lease === undefined ? 0 : Math.max(0, expiryMs(lease, this.#counters.cluster) - timeMs)
+  }
+
   #freeKeyLease(): bigint {
     const { cluster, revision } = this.#counters
     for (;;) {

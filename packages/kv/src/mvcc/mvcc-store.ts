@@ -454,10 +454,13 @@ export class StoreWrites {
     if (before === null) return refused('INVALID')
     const value = before + command.by
     if (!Number.isSafeInteger(value)) return refused('TOO_LARGE')
-    const lease = present?.lease ?? this.#counterLease(key, command.ttlMs, index, timeMs)
+    const keepsLease = present !== undefined && (present.lease !== 0n || command.isWindow !== true)
+    const lease = keepsLease ? present.lease : this.#counterLease(key, command.ttlMs, index, timeMs)
     const { record } = this.#versions.put(key, keyFromString(String(value)), lease)
     const { createRevision, modRevision, version } = record
-    return { type: 'incremented', value, metadata: { createRevision, modRevision, version } }
+    const metadata = { createRevision, modRevision, version }
+    if (command.isWindow !== true) return { type: 'incremented', value, metadata }
+    return { type: 'incremented', value, metadata, remainingMs: this.#leaseWrites.remainingMs(lease, timeMs) }
   }
 
   #counterLease(key: ByteString, ttlMs: number, index: number, timeMs: number): bigint {

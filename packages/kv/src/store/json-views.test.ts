@@ -108,3 +108,36 @@ it('names the key of a value that is not JSON, and logs an entry as text', () =>
       /key: 'greeting',\s+value: 'héllo'.*value: Uint8Array\(1\) \[ 255 \]/s,
     )
   }))
+
+it('lists a selection page by page, in both orders, without the keys of locks', () =>
+  withStore(async (store) => {
+    const view = store.namespace('shop/').json<number>()
+    const names = ['u/a', 'u/b', 'u/c', 'u/d']
+    for (const [at, key] of ['t', ...names, 'v'].entries()) await view.put(key, at)
+    await store.lock('shop/u/b')
+    for (const order of ['ascending', 'descending'] as const) {
+      const first = await view.page({ prefix: 'u/' }, { limit: 2, order })
+      await view.put('u/bb', 9)
+      const second = await view.page({ prefix: 'u/' }, { limit: 2, order, after: first.next, revision: first.revision })
+      await view.delete('u/bb')
+      const keys = [...first.entries, ...second.entries].map(([key]) => key)
+      expect([order === 'ascending' ? keys : keys.reverse(), second.next, second.revision]).toEqual([names, undefined, first.revision])
+    }
+    const { revision } = await view.put('t', 0)
+    expect(await view.page({ prefix: 'none/' })).toEqual({ entries: [], next: undefined, revision })
+    expect((await store.json().page(undefined, { after: 'shop/u/d' })).entries).toEqual([['shop/v', 5]])
+  }))
+
+it('keeps a page within its selection, whatever the cursor is', () =>
+  withStore(async (store) => {
+    const view = store.json<number>()
+    for (const key of ['a', 't', 'u/a', 'v', 'z']) await view.put(key, 1)
+    for (const selection of [{ prefix: 'u/' }, 'u/a']) {
+      const keysAfter = async (after: string, order: 'ascending' | 'descending') =>
+        (await view.page(selection, { after, order })).entries.map(([key]) => key).join()
+      const cursors = ['a', 'u/a', 'u0', 'z']
+      expect(await Promise.all(cursors.map((after) => keysAfter(after, 'ascending')))).toEqual(['u/a', '', '', ''])
+      expect(await Promise.all(cursors.map((after) => keysAfter(after, 'descending')))).toEqual(['', '', 'u/a', 'u/a'])
+    }
+    await expect(view.page('a', { limit: 0 })).rejects.toMatchObject({ code: 'INVALID' })
+  }))

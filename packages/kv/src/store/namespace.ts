@@ -7,17 +7,24 @@ import { toKeys } from '../api/convenience/get-many.js'
 import { jsonStore } from '../api/convenience/json-store.js'
 import { KeyPrefix } from '../api/convenience/key-prefix.js'
 import { mapIterable, mapWatch } from '../api/convenience/map-iterable.js'
-import type { Namespace } from '../api/convenience/types.js'
+import { channelOf } from '../api/convenience/channel.js'
+import type { IncrementOptions, Namespace } from '../api/convenience/types.js'
 import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-attempt.js'
 
 export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs, mirrors: Mirrors): Namespace {
   const prefix = new KeyPrefix(name)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     prefix.previous(await store.put(prefix.key(key), value, options))
+  const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
+    store.increment(prefix.key(key), by, options)
   const view: Namespace = {
     ...coordinationOf(store, prefix),
     ...jobsIn(prefix),
     get: async (key, options) => prefix.entry(await store.get(prefix.key(key), options)),
+    async getWithTtl(key, options) {
+      const entry = await store.getWithTtl(prefix.key(key), options)
+      return entry === null ? null : Object.assign(prefix.entry(entry), { remainingMs: entry.remainingMs })
+    },
     async getMany(keys, options) {
       const prefixed = toKeys(keys).map((key) => prefix.join(key))
       return (await store.getMany(prefixed, options)).map((entry) => prefix.entry(entry))
@@ -41,7 +48,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
     delete: async (selection, options) => prefix.entries(await store.delete(prefix.selection(selection), options)),
     compareAndPut: async (key, expected, value, options) => store.compareAndPut(prefix.key(key), expected, value, options),
     touch: async (key, ttlMs, options) => store.touch(prefix.key(key), ttlMs, options),
-    increment: async (key, by, options) => store.increment(prefix.key(key), by, options),
+    increment: increment as Namespace['increment'],
     update: async (key, updater, options) =>
       prefix.entry(
         await store.update(
@@ -69,6 +76,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
     keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
     leases: (options) => store.leases(options),
     namespace: (inner) => namespaceOf(store, prefix.join(inner), jobsIn, mirrors),
+    channel: (channelName, parse) => channelOf(view, channelName, parse),
     json: (parse) => jsonStore(view, parse),
   }
   return view

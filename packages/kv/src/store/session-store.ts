@@ -38,10 +38,14 @@ import { Coordinator } from '../libraries/coordination/coordinator.js'
 import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../libraries/coordination/types.js'
 import type { ConvenienceEnvironment } from '../api/convenience/budget.js'
 import { expiringPut, expiringTransaction, touch } from '../api/convenience/expiring-put.js'
+import { channelOf } from '../api/convenience/channel.js'
+import { getWithTtl, incrementInWindow } from '../api/convenience/time-left.js'
 import { getMany } from '../api/convenience/get-many.js'
 import { jsonStore } from '../api/convenience/json-store.js'
 import { namespaceOf } from './namespace.js'
 import type {
+  Channel,
+  ConvertingChannel,
   ConvertingJsonStore,
   GetManyOptions,
   IncrementOptions,
@@ -50,6 +54,8 @@ import type {
   Store,
   UpdateOptions,
   Updater,
+  WindowOptions,
+  WithTtl,
 } from '../api/convenience/types.js'
 import { Updates } from '../api/convenience/updates.js'
 import { JobService } from '../libraries/jobs/job-service.js'
@@ -122,7 +128,7 @@ export class SessionStore implements Store {
   readonly #maxTxnOperations: number
   readonly #watches: StoreWatches
   readonly #coordinator: Coordinator
-  readonly #convenience: ConvenienceEnvironment
+  readonly #convenience: ConvenienceEnvironment & { readonly store: Store }
   readonly #updates: Updates
   readonly #mirrors: Mirrors
   #state: 'open' | 'closing' | 'closed' = 'open'
@@ -277,7 +283,14 @@ export class SessionStore implements Store {
     return touch(this.#convenience, key, ttlMs, options)
   }
 
-  increment(key: BytesLike, by = 1, options: IncrementOptions = {}): Promise<number> {
+  getWithTtl(key: BytesLike, options: CallOptions = {}): Promise<(KeyValue & WithTtl<Uint8Array>) | null> {
+    return getWithTtl(this.#convenience, key, options)
+  }
+
+  increment(key: BytesLike, by: number, options: WindowOptions): Promise<WithTtl<number>>
+  increment(key: BytesLike, by?: number, options?: IncrementOptions): Promise<number>
+  increment(key: BytesLike, by = 1, options: IncrementOptions | WindowOptions = {}): Promise<number | WithTtl<number>> {
+    if (hasWindow(options)) return incrementInWindow(this.#convenience, key, by, options)
     return this.#updates.increment(key, by, options)
   }
 
@@ -301,6 +314,12 @@ export class SessionStore implements Store {
   json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T>
   json<T>(parse?: (value: unknown) => T): JsonStore<T> {
     return jsonStore(this, parse)
+  }
+
+  channel<T = unknown>(this: IfJsonChanges<T>, name: string, parse?: undefined): ConvertingChannel<T>
+  channel<T = unknown>(name: string, parse?: (value: unknown) => T): Channel<T>
+  channel<T>(name: string, parse?: (value: unknown) => T): Channel<T> {
+    return channelOf(this, name, parse)
   }
 
   async transaction(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
@@ -486,6 +505,9 @@ export class SessionStore implements Store {
     })
   }
 }
+
+/** Tolerates options that are not an object, which `checkCall` rejects later. */
+const hasWindow = (options: unknown): options is WindowOptions => typeof options === 'object' && options !== null && 'windowMs' in options
 
 /** Whether a call has no options. An instance of a class may have inherited ones. */
 const isEmpty = (options: unknown): boolean =>

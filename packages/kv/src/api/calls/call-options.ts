@@ -1,7 +1,7 @@
 /** The options that each call accepts. Ignoring a misspelt option could turn a conditional write into an unconditional one. */
 import { checkOptions, type OptionKind, type OptionKinds } from '@balsa/raft'
 import type { CampaignOptions, LeadOptions, LockOptions } from '../../libraries/coordination/types.js'
-import type { GetManyOptions, IncrementOptions, UpdateOptions } from '../convenience/types.js'
+import type { GetManyOptions, IncrementOptions, PageOptions, UpdateOptions, WindowOptions } from '../convenience/types.js'
 import type {
   CallOptions,
   CompareOptions,
@@ -64,6 +64,11 @@ const OPTIONS = {
   append: WRITE,
   touch: WRITE,
   increment: { ...CALL, ttlMs: 'number' } satisfies OptionKinds<IncrementOptions>,
+  'increment with windowMs': { ...CALL, windowMs: 'number' } satisfies OptionKinds<WindowOptions>,
+  getWithTtl: CALL,
+  page: { ...CALL, limit: 'number', after: 'string', order: 'string', revision: 'number' } satisfies OptionKinds<PageOptions>,
+  publish: CALL,
+  subscribe: CALL,
   update: { ...WRITE, ttlMs: 'number' } satisfies OptionKinds<UpdateOptions>,
   updateMany: { ...WRITE, ttlMs: 'number' } satisfies OptionKinds<UpdateOptions>,
   getMany: { ...CALL, revision: 'number' } satisfies OptionKinds<GetManyOptions>,

@@ -18,7 +18,7 @@ export interface Reservation {
 /** Sends raw commands, for calls that need one command on a current cluster but several requests on an older cluster or etcd. */
 export interface Commands {
   /** Returns false if the cluster version is known to be too old for the feature. */
-  mayHave(rule: 'keyExpiry' | 'lockCommand'): boolean
+  mayHave(rule: 'keyExpiry' | 'lockCommand' | 'windowCounters'): boolean
   reserve(): Reservation
   /** Sends the command exactly once. */
   write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result>

@@ -3,13 +3,15 @@ import { keyToString } from '../../backend/byte-string.js'
 import { isKeyLease, isLockLease } from '../../model/lease-ids.js'
 import type { KeyValue } from '../store-types.js'
 
-/** The root of the queues of this namespace, or of a nested one. A key such as `cron_jobs/1/runs/5` is the application's. */
-const JOB_KEY = /(?:^|[^\w\x80-\xff])_jobs\/1\/[^/]+\//
+export const CHANNEL_PREFIX = '_channels/1/'
 
-/** Whether a key belongs to a queue, a schedule, a lock or an election. JSON views do not list these. */
+/** The root of the queues or channels of this namespace, or of a nested one. A key such as `cron_jobs/1/runs/5` is the application's. */
+const LIBRARY_KEY = /(?:^|[^\w\x80-\xff])_(?:jobs\/1\/[^/]+|channels\/1)\//
+
+/** Whether a key belongs to a queue, a schedule, a channel, a lock or an election. JSON views do not list these. */
 export function isInternal(entry: KeyValue): boolean {
   const [key, { lease }] = [keyToString(entry.key), entry]
-  if (JOB_KEY.test(key)) return true
+  if (LIBRARY_KEY.test(key)) return true
   if (lease === 0n || isKeyLease(lease) || !`/${key}`.endsWith(`/${lease.toString(16)}`)) return false
   // The locks of other clients have no mark. Service registries also name a key after its lease, so a JSON value stays listed.
   return isLockLease(lease) || !isJson(entry)

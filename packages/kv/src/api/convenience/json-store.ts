@@ -1,19 +1,11 @@
 import { BalsaError, messageOf } from '@balsa/raft'
 import { unexpectedResponse } from '../calls/transactions.js'
-import {
-  type EntriesOptions,
-  type Selection,
-  type JsonEvent,
-  keyText,
-  type KeyValue,
-  type WatchEvent,
-  type WatchOptions,
-} from '../store-types.js'
+import { type JsonEvent, keyText, type KeyValue, type WatchEvent, type WatchOptions } from '../store-types.js'
 import { mapIterable, mapWatch } from './map-iterable.js'
 import type { JsonStore, ManyUpdater, Namespace, UpdateOptions } from './types.js'
-import { compareBytes } from '../../backend/byte-string.js'
 import { stringify } from '../../model/json.js'
 import { isInternal } from './internal-keys.js'
+import { pageOfValues, valueEntries } from './value-listing.js'
 import { checkUpdater, type EntriesUpdater } from './update-attempt.js'
 
 const ALL = { prefix: '' }
@@ -28,6 +20,10 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
   }
   return {
     get: async (key, options) => read(await store.get(key, options)),
+    async getWithTtl(key, options) {
+      const entry = await store.getWithTtl(key, options)
+      return entry === null ? undefined : { value: await parse(entry.json()), remainingMs: entry.remainingMs }
+    },
     getMany: async (keys, options) => (await store.getMany(keys, options)).map(read),
     async put(key, value, options) {
       const text = stringify(value)
@@ -59,6 +55,11 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
         () => valueEntries(store, selection, options),
         (entry) => [entry.keyText(), parse(entry.json())],
       ),
+    async page(selection = ALL, options = {}) {
+      const { entries, ...place } = await pageOfValues(store, selection, options)
+      const pairs = entries.map(async (entry): Promise<[string, T]> => [entry.keyText(), await parse(entry.json())])
+      return { entries: await Promise.all(pairs), ...place }
+    },
     watch: (selection = ALL, options = {}) => mapIterable(() => store.watch(selection, forValues(options)), eventOf, isValueEvent),
     startWatch: async (selection = ALL, options = {}) =>
       mapWatch(await store.startWatch(selection, forValues(options)), eventOf, isValueEvent),
@@ -72,7 +73,7 @@ function encode(key: string, value: unknown, parse?: (value: unknown) => unknown
 }
 
 /** Throws INVALID if `parse` rejects what a read of the text would give it. For an asynchronous parser, returns a promise of that check. */
-function checkReadable(key: string, text: string, parse?: (value: unknown) => unknown): Promise<unknown> | null {
+export function checkReadable(key: string, text: string, parse?: (value: unknown) => unknown): Promise<unknown> | null {
   const refuse = (cause: unknown): never => {
     const message = `cannot store ${JSON.stringify(key)}, because the view's parser could not read the value: ${messageOf(cause)}`
     throw new BalsaError('INVALID', message, {
@@ -94,26 +95,4 @@ const forValues = (options: WatchOptions): WatchOptions => ({ ...options, progre
 function isValueEvent(event: WatchEvent): boolean {
   const entry = event.type === 'put' ? event.entry : event.type === 'delete' ? event.previous : null
   return entry === null || !isInternal(entry)
-}
-
-/** Yields the application's entries. Internal keys do not count towards `limit`. */
-async function* valueEntries(store: Namespace, selection: Selection, options: EntriesOptions): AsyncGenerator<KeyValue, void> {
-  let [seen, shown, revision] = [0, 0, options?.revision ?? 0]
-  let last: Uint8Array | null = null
-  for await (const entry of store.entries(selection, options)) {
-    revision ||= entry.revision
-    last = entry.key
-    seen += 1
-    if (isInternal(entry)) continue
-    shown += 1
-    yield entry
-  }
-  const { limit, ...unlimited } = options
-  if (last === null || seen !== limit || shown === limit) return
-  const direction = options.order === 'descending' ? -1 : 1
-  for await (const entry of store.entries(selection, { ...unlimited, revision })) {
-    if (direction * compareBytes(entry.key, last) <= 0 || isInternal(entry)) continue
-    yield entry
-    if (++shown === limit) return
-  }
 }

@@ -11,6 +11,7 @@ import type {
   PutOptions,
   PutResult,
   Selection,
+  SortOrder,
   StartWatchOptions,
   Watch,
   WatchEvent,
@@ -22,8 +23,68 @@ import type { IfJsonChanges, JsonInput, JsonOf } from '../../model/json.js'
 
 /** Options of {@link Store.increment}. */
 export interface IncrementOptions extends CallOptions {
-  /** If this call creates the key, the key expires after this time. Later increments do not extend it. */
+  /**
+   * If this call creates the key, the key expires after this time. It has no effect on an existing key, even one that never expires, so
+   * use {@link WindowOptions.windowMs} for a rate limit.
+   */
   readonly ttlMs?: number
+}
+
+/** Options of {@link Store.increment} for a counter that starts again after a fixed time. */
+export interface WindowOptions extends CallOptions {
+  /** If the key is missing or has no TTL, it expires after this time. Later increments do not extend it. */
+  readonly windowMs: number
+}
+
+/** A value, and the time that its key has left. */
+export interface WithTtl<T> {
+  /** The key's value. */
+  readonly value: T
+  /** The ms until the key expires, or Infinity if it never does. Over the etcd API, it is rounded down to seconds. */
+  readonly remainingMs: number
+}
+
+/** Options of {@link JsonStore.page}. */
+export interface PageOptions extends CallOptions {
+  /** The maximum number of entries. Default 100. */
+  readonly limit?: number | undefined
+  /** Continue after this key: the `next` of the previous page. Whatever it is, the page stays within the selection. */
+  readonly after?: string | undefined
+  /** The order of the keys. Default `ascending`. */
+  readonly order?: SortOrder | undefined
+  /** Read at this revision. Pass the first page's, so that all pages show one state. Default: the current one. */
+  readonly revision?: number | undefined
+}
+
+/** One page of a listing. */
+export interface JsonPage<T> {
+  /** The `[key, value]` pairs. */
+  readonly entries: [string, T][]
+  /** The `after` option for the next page, or undefined if this page is the last. */
+  readonly next: string | undefined
+  /** The revision that was read. */
+  readonly revision: number
+}
+
+/** A named stream of JSON messages. It needs no setup and holds no resources. */
+export interface Channel<T> {
+  /**
+   * Sends a message to all current subscribers. It is a durable write: it is applied once, in order with this store's other writes.
+   * @throws The errors of `put`; INVALID if JSON would lose the message, or the parser could not read it.
+   */
+  publish(message: T, options?: CallOptions): Promise<void>
+  /**
+   * Resolves when the subscription has started. It yields each later message once, in the same order for all subscribers, also across a
+   * failover. `deadlineMs` limits the start, and `signal` ends the subscription with ABORTED.
+   * @throws DEADLINE. The iteration throws COMPACTED if the subscriber has missed messages, and whatever the parser throws.
+   */
+  subscribe(options?: CallOptions): Promise<Watch<T>>
+}
+
+/** A {@link Channel} whose messages JSON changes. Subscribers get `JsonOf<T>`, and `publish` takes either form. */
+export interface ConvertingChannel<T> extends Pick<Channel<JsonOf<T>>, 'subscribe'> {
+  /** Like {@link Channel.publish}. */
+  publish(message: JsonInput<T>, options?: CallOptions): Promise<void>
 }
 
 /** Options of {@link Store.update}. */
@@ -70,6 +131,19 @@ export interface Store extends KeyValueStore, Jobs {
    * const isLoggedIn = await store.touch('session/42', 3_600_000)
    */
   touch(key: BytesLike, ttlMs: number, options?: WriteOptions): Promise<boolean>
+  /**
+   * Like `get`, and also returns the time that the key has left. For an expiring key, that takes a second request.
+   * @example
+   * const remainingMs = (await store.getWithTtl('session/42'))?.remainingMs
+   */
+  getWithTtl(key: BytesLike, options?: CallOptions): Promise<(KeyValue & WithTtl<Uint8Array>) | null>
+  /**
+   * Counts in a fixed window, for a rate limit. Like the plain `increment`, but the key always ends up with a TTL, and the result has the
+   * time that is left.
+   * @example
+   * const { value: hits, remainingMs } = await store.increment('logins/ann', 1, { windowMs: 60_000 })
+   */
+  increment(key: BytesLike, by: number, options: WindowOptions): Promise<WithTtl<number>>
   /**
    * Atomically adds `by` (default 1) to a counter and returns the new value. The counter is stored as decimal text, and a missing key
    * counts as 0. This takes one command at cluster version 2, and a compare-and-swap loop on older clusters and over the etcd API.
@@ -133,6 +207,19 @@ export interface Store extends KeyValueStore, Jobs {
    * await store.namespace('users/').put('ann', 'admin') // writes users/ann
    */
   namespace(prefix: BytesLike): Namespace
+  /** The channel for a `T` that JSON changes, such as one with a `Date`. */
+  channel<T = unknown>(this: IfJsonChanges<T>, name: string, parse?: undefined): ConvertingChannel<T>
+  /**
+   * Returns a channel for publishing and subscribing to messages of type `T`. `parse` validates each message at both ends.
+   * @throws INVALID if the name is empty.
+   * @example
+   * const chat = store.channel<{ text: string }>('chat')
+   * const messages = await chat.subscribe()
+   * await chat.publish({ text: 'hello' })
+   * const { value: message } = await messages.next()
+   * await messages.close()
+   */
+  channel<T = unknown>(name: string, parse?: (value: unknown) => T): Channel<T>
   /** The view for a `T` that JSON changes, such as one with a `Date`. Its reads return {@link JsonOf} `T`. */
   json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): ConvertingJsonStore<T>
   /**
@@ -151,11 +238,13 @@ export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
  * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.
  * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a Map, an Error, a cycle)
  * or the parser could not read it. `put` does not wait for an asynchronous parser, so that writes keep their order.
- * `entries`, `watch` and `mirror` leave out the keys of locks, elections and jobs.
+ * Listings, watches and mirrors leave out the keys of locks, elections, jobs and channels.
  */
 export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   /** Returns the parsed value, or undefined if the key does not exist. */
   get(key: string, options?: GetOptions): Promise<T | undefined>
+  /** Like {@link Store.getWithTtl}. Returns undefined if the key does not exist. */
+  getWithTtl(key: string, options?: CallOptions): Promise<WithTtl<T> | undefined>
   /** Reads the keys at one revision. The result has their order, with undefined for each missing key. */
   getMany(keys: readonly string[], options?: GetManyOptions): Promise<(T | undefined)[]>
   /** Stores a value as JSON. */
@@ -179,6 +268,8 @@ export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   ): Promise<{ [At in keyof Values]: JsonOf<Values[At]> | undefined }>
   /** Yields `[key, value]` pairs at one revision. Default: all keys. */
   entries(selection?: Selection, options?: Omit<EntriesOptions, 'keysOnly'>): AsyncIterable<[string, T]>
+  /** Reads one page of the selected keys, in key order. Default: all keys. */
+  page(selection?: Selection, options?: PageOptions): Promise<JsonPage<T>>
   /** Like {@link KeyValueStore.watch}. Default: all keys. */
   watch(selection?: Selection, options?: Omit<WatchOptions, 'previous' | 'progress'>): AsyncIterable<JsonEvent<T>>
   /** Like {@link Store.startWatch}. Default: all keys. */

@@ -1,0 +1,49 @@
+/**
+ * Publish and subscribe. A message is a put of the channel's key, and a subscription is a watch of its puts, so the history holds the
+ * messages that a subscriber has not read yet. The key has a short TTL, so that an unused channel leaves nothing behind.
+ */
+import { BalsaError } from '@balsa/raft'
+import { stringify } from '../../model/json.js'
+import { checkCall } from '../calls/call-options.js'
+import { invalid, toKey } from '../calls/selection.js'
+import { unexpectedResponse } from '../calls/transactions.js'
+import type { WatchEvent } from '../store-types.js'
+import { hasCode } from './budget.js'
+import { CHANNEL_PREFIX } from './internal-keys.js'
+import { checkReadable } from './json-store.js'
+import { mapWatch, toWatch } from './map-iterable.js'
+import type { Channel, Namespace } from './types.js'
+
+/** The shortest TTL that every cluster version and etcd grant. */
+const KEY_TTL_MS = 1000
+
+export function channelOf<T>(store: Namespace, name: string, parser?: (value: unknown) => T): Channel<T> {
+  if (typeof name !== 'string' || name === '') throw invalid('channel: the name must be a string that is not empty')
+  const key = toKey(CHANNEL_PREFIX + name)
+  const parse = parser ?? ((value: unknown) => value as T)
+  const messageOf = (event: WatchEvent): T => {
+    if (event.type !== 'put') throw unexpectedResponse(event.type)
+    return parse(event.entry.json())
+  }
+  const explain = (error: unknown): never => {
+    if (!hasCode(error, 'COMPACTED')) throw error
+    throw new BalsaError('COMPACTED', `the subscriber of channel ${JSON.stringify(name)} fell behind and has missed messages`, {
+      cause: error,
+      hint: 'Subscribe again, and then reload whatever the messages keep up to date.',
+    })
+  }
+  return {
+    async publish(message, options = {}) {
+      checkCall('publish', options)
+      const text = stringify(message)
+      // As in a JSON view, do not wait for an asynchronous parser, so that messages keep their order.
+      checkReadable(name, text, parser)?.catch(() => undefined)
+      await store.put(key, text, { ...options, ttlMs: KEY_TTL_MS })
+    },
+    async subscribe(options = {}) {
+      checkCall('subscribe', options)
+      const events = await store.startWatch(key, { ...options, only: 'puts' })
+      return mapWatch(toWatch({ next: () => events.next().catch(explain), return: () => events.return() }), messageOf)
+    },
+  }
+}
