@@ -85,6 +85,8 @@ export const RULE_VERSIONS = {
   replacementRefusals: 6,
   /** A schema of `replicate` records the type of every field, and which compatible migration removed one. Snapshots have format 5. */
   fieldHistory: 6,
+  /** The cluster record holds the age of the revisions, so that a retention applies across restarts. */
+  revisionAges: 6,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
