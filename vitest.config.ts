@@ -30,6 +30,8 @@ export default defineConfig({
     testTimeout: 120_000,
     // Hooks start real clusters, which takes more than the default of ten seconds on a busy machine.
     hookTimeout: 120_000,
+    // Keeps compiled modules between runs. Compiling is most of the time that a few test files take.
+    experimental: { fsModuleCache: true },
     setupFiles: ['tests/equal-bytes.ts', 'tests/property-seed.ts'],
   },
 })

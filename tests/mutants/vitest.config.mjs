@@ -19,5 +19,7 @@ for (const [url, text] of key === '' ? [] : patchedFiles(mutantOf(key))) {
 
 export default mergeConfig(base, {
   root: fileURLToPath(new URL('../..', import.meta.url)),
+  // A cached module might lack the patch.
+  test: { experimental: { fsModuleCache: false } },
   plugins: [{ name: 'mutant', enforce: 'pre', load: (/** @type {string} */ id) => sources.get(id.split('?')[0] ?? id) ?? null }],
 })
