@@ -2,6 +2,7 @@
  * npm run lab: runs the course's test suites in virtual time, and prints each result beside the best known figures.
  *
  *   --filter TEXT   only tests whose suite or name contains TEXT (separate several with commas)
+ *   --skip TEXT     leaves out the tests that --filter TEXT would select
  *   --seed N        the first seed (default 1)
  *   --repeat N      runs every test N times, with consecutive seeds
  *   --json FILE     writes all results to FILE
@@ -13,6 +14,7 @@ import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
 const values = readFlags(import.meta.url, {
   filter: { type: 'string', default: '' },
+  skip: { type: 'string', default: '' },
   seed: { type: 'string', default: '1' },
   repeat: { type: 'string', default: '1' },
   json: { type: 'string' },
@@ -35,10 +37,8 @@ const { ALL_SCENARIOS, RECORDS, runScenario } = await import(built.href)
 
 const firstSeed = wholeNumber('seed', values.seed, 1)
 const repeat = wholeNumber('repeat', values.repeat, 1)
-const wanted = values.filter.split(',').filter((part) => part !== '')
-const scenarios = ALL_SCENARIOS.filter(
-  ({ name, suite }) => wanted.length === 0 || wanted.some((part) => suite.includes(part) || name.includes(part)),
-)
+const matches = (text, { name, suite }) => text.split(',').some((part) => part !== '' && (suite.includes(part) || name.includes(part)))
+const scenarios = ALL_SCENARIOS.filter((one) => (values.filter === '' || matches(values.filter, one)) && !matches(values.skip, one))
 if (scenarios.length === 0) refuse(`no test matches --filter ${values.filter}`)
 
 // Drains all pending promise callbacks before the virtual clock advances.

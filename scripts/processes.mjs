@@ -1,8 +1,7 @@
 // @ts-check
 /** How the scripts start other programs: own process group, a deadline, output kept or shown, nothing left behind. */
 import { spawn } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { setPriority } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
@@ -58,22 +57,6 @@ function ended(group) {
   if (running.size === 0) for (const [signal, end] of INTERRUPTIONS) process.off(signal, end)
 }
 
-/** Not the lowest: with about 1 % of a busy core, a Vitest worker can miss its fixed 60 s limit to start, and the suite crashes. */
-const LOW_PRIORITY = 10
-
-/**
- * Linux may share the cores between sessions first, and each program here has its own: `nice` alone changes nothing then.
- * @param {number} pid
- */
-function lowerPriority(pid) {
-  try {
-    setPriority(pid, LOW_PRIORITY)
-    writeFileSync(`/proc/${pid}/autogroup`, String(LOW_PRIORITY))
-  } catch {
-    // A system without that.
-  }
-}
-
 /**
  * @typedef {object} Finished
  * @property {number} exitCode 0 only when the program ended well; 124 when it reached its deadline, 127 when it could not be started.
@@ -82,14 +65,14 @@ function lowerPriority(pid) {
  */
 
 /**
- * Runs a program to its end. Children that it leaves in its process group are killed. `background`: at low priority.
+ * Runs a program to its end. Children that it leaves in its process group are killed.
  * @param {readonly string[]} command
- * @param {{ show?: boolean, background?: boolean, deadlineMs?: number, env?: Record<string, string>,
+ * @param {{ show?: boolean, deadlineMs?: number, env?: Record<string, string>,
  *   onStart?: (group: number) => void }} [options]
  * @returns {Promise<Finished>}
  */
 export function run(command, options = {}) {
-  const { show = false, background = false, deadlineMs = 600_000, env = {}, onStart } = options
+  const { show = false, deadlineMs = 600_000, env = {}, onStart } = options
   const started = performance.now()
   const [program = '', ...rest] =
     command[0]?.startsWith(MODULES) && command[0] !== process.execPath ? [process.execPath, ...command] : command
@@ -102,7 +85,6 @@ export function run(command, options = {}) {
   const { pid } = child
   if (pid !== undefined) {
     begun(pid)
-    if (background) lowerPriority(pid)
     onStart?.(pid)
   }
   /** @type {Buffer[]} */

@@ -26,7 +26,7 @@ const LANES = Math.min(8, availableParallelism() + 1)
 /**
  * Returns a suite that passes if the program exits with 0.
  * @param {readonly string[]} command
- * @param {{ deadlineMs?: number, background?: boolean }} [options]
+ * @param {{ deadlineMs?: number }} [options]
  */
 export function program(command, options = {}) {
   return async () => {
@@ -38,17 +38,17 @@ export function program(command, options = {}) {
 /**
  * Returns a suite that runs Vitest with these filters and flags, and counts the results in its JSON report.
  * @param {readonly string[]} filters
- * @param {{ deadlineMs?: number, mayBeEmpty?: boolean, background?: boolean }} [options]
+ * @param {{ deadlineMs?: number, mayBeEmpty?: boolean }} [options]
  */
 export function vitest(filters, options = {}) {
-  const { deadlineMs = 5 * minutes, mayBeEmpty = false, background = false } = options
+  const { deadlineMs = 5 * minutes, mayBeEmpty = false } = options
   return async () => {
     const folder = mkdtempSync(join(tmpdir(), 'balsa-test-'))
     const report = join(folder, 'report.json')
     try {
       const reporters = ['--reporter=dot', '--reporter=json', `--outputFile.json=${report}`]
       const command = [...NODE, tool('vitest'), 'run', '--passWithNoTests', ...reporters, ...filters]
-      const { exitCode, output } = await run(command, { deadlineMs, background })
+      const { exitCode, output } = await run(command, { deadlineMs })
       return countVitest(readReport(report), exitCode, output, mayBeEmpty)
     } finally {
       rmSync(folder, { recursive: true, force: true })
@@ -119,9 +119,10 @@ async function inLane(work) {
 /**
  * Returns a suite that runs a folder's `*.test.mjs` files in parallel under node:test, each in its own process.
  * @param {string} folder
- * @param {{ deadlineMs?: number, env?: Record<string, string> }} [options] the deadline is for each file
+ * @param {{ deadlineMs?: number, env?: Record<string, string>, selects?: (file: string) => boolean }} [options]
+ *   The deadline is for each file.
  */
-export function nodeTest(folder, { deadlineMs = 15 * minutes, env = {} } = {}) {
+export function nodeTest(folder, { deadlineMs = 15 * minutes, env = {}, selects = () => true } = {}) {
   /** @param {string} file @returns {Promise<Counts>} */
   const runFile = async (file) => {
     const { exitCode, output, elapsedMs } = await run([process.execPath, '--test-reporter=tap', file], { deadlineMs, env })
@@ -129,7 +130,7 @@ export function nodeTest(folder, { deadlineMs = 15 * minutes, env = {} } = {}) {
     return { ...counts, skipped: counts.skipped?.map((name) => `${file}: ${name}`) ?? [], times: [{ file, elapsedMs }] }
   }
   return async () => {
-    const files = listTests(folder)
+    const files = listTests(folder).filter(selects)
     if (files.length === 0) return { passed: 0, failed: 1, output: `no *.test.mjs in ${folder}\n` }
     return sum(await Promise.all(files.map((file) => inLane(() => runFile(file)))))
   }

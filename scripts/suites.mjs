@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { SUITES as COMPAT_SUITES } from '../tests/compat/suites.mjs'
-import { SLOW_TESTS } from './slow-tests.mjs'
+import { SLOW_SCENARIOS, SLOW_TESTS, SOAK_SCENARIOS, SOAK_TESTS } from './slow-tests.mjs'
 import { resumable } from './soak.mjs'
 import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
 
@@ -14,10 +14,11 @@ import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
  * @property {string} name
  * @property {() => Promise<import('./suite-runners.mjs').Counts>} run
  * @property {boolean} [overlaps] the next suite begins without waiting for this one
+ * @property {boolean} [waits] it begins only when all earlier suites have ended
  */
 
-/** Options for suites in virtual time. They run at low priority, so their deadline must allow for all other suites too. */
-const BACKGROUND = { background: true, deadlineMs: 70 * minutes }
+/** Options for suites in virtual time. They share the cores with each other, so their deadline must allow for all of them. */
+const VIRTUAL = { deadlineMs: 40 * minutes }
 const SOAK = { deadlineMs: 12 * 60 * minutes }
 
 /** Turns off the machine's extra CAs, which the tests do not need and which cost every Node.js process 80 ms to load. */
@@ -26,51 +27,79 @@ const NO_EXTRA_CAS = { NODE_EXTRA_CA_CERTS: '' }
 /** @param {string} name @param {...string} args */
 const script = (name, ...args) => [...NODE, `scripts/${name}.mjs`, ...args]
 
-/** @param {string} path */
-const hasVirtualTime = (path) => /^packages\/(raft|sim)\//.test(path)
+/** The tests of the deterministic packages use no real clock, so a busy machine cannot fail them. @param {string} path */
+const hasVirtualTime = (path) => /^packages\/(client|engine|kv|playground|proto|raft|service|sim)\//.test(path)
+
+/** @param {readonly string[]} paths files, and folders that end in a slash */
+const excluding = (paths) => paths.map((path) => `--exclude=${path.replace(/\/$/, '/**')}`)
+
+/** @param {string} file */
+const isForSoak = (file) => SOAK_TESTS.includes(file)
+/** @param {string} file */
+const isForGate = (file) => !isForSoak(file)
+const SOAK_VITESTS = SOAK_TESTS.filter((path) => path.endsWith('.ts'))
+
+/** @param {readonly string[]} paths @param {number} timeoutMs for each test */
+const slowUnitTests = (paths, timeoutMs) => vitest([...paths, ...excluding(SOAK_VITESTS), `--testTimeout=${timeoutMs}`], VIRTUAL)
+
+/** @param {...string} args */
+const lab = (...args) => script('lab', '--quiet', '--no-build', ...args)
 
 const BUILD = { name: 'build', run: program(script('build')) }
 
-/** `npm test`: every package, and the course suites. Needs only Node.js. @type {readonly Suite[]} */
+/** `npm test`: every package, and the quick course suites. Needs only Node.js. @type {readonly Suite[]} */
 export const quickSuites = [
   BUILD,
-  // Run the lab at normal priority: it is single-threaded, and would otherwise finish long after the unit tests.
-  { name: 'lab', overlaps: true, run: program(script('lab', '--quiet', '--no-build'), { deadlineMs: 20 * minutes }) },
-  {
-    name: 'unit',
-    run: vitest(['packages/', ...SLOW_TESTS.map((path) => `--exclude=${path.replace(/\/$/, '/**')}`)], { deadlineMs: 20 * minutes }),
-  },
+  { name: 'lab', overlaps: true, run: program(lab('--skip', [...SLOW_SCENARIOS, ...SOAK_SCENARIOS].join()), VIRTUAL) },
+  { name: 'unit', run: vitest(['packages/', ...excluding([...SLOW_TESTS, ...SOAK_VITESTS])], { deadlineMs: 20 * minutes }) },
 ]
 
-/** `npm run test:full`: the tests that `npm test` omits, except tests/tidy, which `npm run check` runs. @type {readonly Suite[]} */
+/**
+ * `npm run test:full`: what `npm test` omits, except tests/tidy, which `npm run check` runs, and what is left to the soak. The suites in
+ * virtual time use all the processor time that they get. Those on real clocks therefore begin when they have ended.
+ * @type {readonly Suite[]}
+ */
 export const fullSuites = [
   BUILD,
-  { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '60'), BACKGROUND) },
-  {
-    name: 'unit-virtual',
-    overlaps: true,
-    run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${BACKGROUND.deadlineMs}`], BACKGROUND),
-  },
-  // Run the mutants at normal priority. At low priority, a mutant's simulator run or tests would exceed their ten-minute limit.
-  { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), { deadlineMs: 25 * minutes }) },
-  { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 15 * minutes }) },
-  { name: 'integration', overlaps: true, run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**'], { deadlineMs: 25 * minutes }) },
+  { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '20'), VIRTUAL) },
+  { name: 'lab-slow', overlaps: true, run: program(lab('--filter', SLOW_SCENARIOS.join(), '--skip', SOAK_SCENARIOS.join()), VIRTUAL) },
+  { name: 'unit-virtual', overlaps: true, run: slowUnitTests(SLOW_TESTS.filter(hasVirtualTime), VIRTUAL.deadlineMs) },
+  { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 25 * minutes }) },
+  { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), VIRTUAL) },
+
+  { name: 'integration', waits: true, run: vitest(excluding(['packages/', 'tests/tidy/', ...SOAK_VITESTS]), { deadlineMs: 25 * minutes }) },
   {
     name: 'unit-slow',
-    run: vitest([...SLOW_TESTS.filter((path) => !hasVirtualTime(path)), `--testTimeout=${5 * minutes}`], { deadlineMs: 35 * minutes }),
+    run: slowUnitTests(
+      SLOW_TESTS.filter((path) => !hasVirtualTime(path)),
+      5 * minutes,
+    ),
   },
-  { name: 'release', overlaps: true, run: nodeTest('tests/release') },
-  { name: 'docs', overlaps: true, run: nodeTest('tests/docs') },
-  { name: 'process', run: nodeTest('tests/process', { env: NO_EXTRA_CAS }) },
+  { name: 'release', overlaps: true, run: nodeTest('tests/release', { selects: isForGate, env: { BALSA_RELEASES: 'newest' } }) },
+  { name: 'docs', overlaps: true, run: nodeTest('tests/docs', { selects: isForGate }) },
+  { name: 'process', run: nodeTest('tests/process', { selects: isForGate, env: NO_EXTRA_CAS }) },
+]
+
+/** @param {string} release */
+const processTestsOn = (release) => program(script('with-node', release, 'node', 'scripts/test.mjs', 'process', 'process-long'), SOAK)
+
+/** The tests that the gate leaves out, because they take long and rarely fail. @type {readonly Suite[]} */
+export const longSuites = [
+  { name: 'lab-long', run: program(lab('--filter', SOAK_SCENARIOS.join()), SOAK) },
+  { name: 'unit-long', run: vitest([...SOAK_VITESTS, `--testTimeout=${20 * minutes}`], SOAK) },
+  { name: 'release-long', run: nodeTest('tests/release') },
+  { name: 'process-long', run: nodeTest('tests/process', { selects: isForSoak, env: NO_EXTRA_CAS }) },
 ]
 
 /** `npm run soak`: the suites that take hours or use fresh seeds. @type {readonly Suite[]} */
 export const soakSuites = [
   BUILD,
+  resumable('long', () => program(script('test', ...longSuites.map(({ name }) => name)), SOAK)),
+  ...['24', 'newest'].map((release) => resumable(`node-${release}`, () => processTestsOn(release))),
   resumable('fresh-seeds', ({ seed, folder }) =>
     program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, 'seeds')), SOAK),
   ),
-  resumable('fresh-lab', ({ seed }) => program(script('lab', '--quiet', '--no-build', '--seed', seed, '--repeat', '10'), SOAK)),
+  resumable('fresh-lab', ({ seed }) => program(lab('--seed', seed, '--repeat', '10'), SOAK)),
   resumable('all-mutants', () => program(script('mutants', '--no-build', '--no-table'), SOAK)),
   ...Object.keys(COMPAT_SUITES).map((name) => resumable(`compat-${name}`, () => program(script('compat', name), SOAK))),
 ]

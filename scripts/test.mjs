@@ -9,13 +9,13 @@
  *   --verbose   prints all output, not only that of failures
  */
 import { seconds } from './processes.mjs'
-import { fullSuites, quickSuites, soakSuites } from './suites.mjs'
+import { fullSuites, longSuites, quickSuites, soakSuites } from './suites.mjs'
 
 const FLAGS = ['--full', '--soak', '--times', '--verbose']
 const words = process.argv.slice(2)
 const [full, soak, showsTimes, verbose] = FLAGS.map((flag) => words.includes(flag))
 const wanted = words.filter((word) => !FLAGS.includes(word))
-const all = [...new Set([...quickSuites, ...fullSuites, ...soakSuites])]
+const all = [...new Set([...quickSuites, ...fullSuites, ...longSuites, ...soakSuites])]
 const unknown = wanted.filter((name) => !all.some((suite) => suite.name === name))
 if (unknown.length > 0) {
   console.error(`test: no suite named ${unknown.join(', ')}. Suites: ${all.map((suite) => suite.name).join(', ')}`)
@@ -69,6 +69,7 @@ async function runAndReport(suite) {
 const progress = setInterval(() => console.log(`      after ${seconds(performance.now())}: ${[...running].join(', ')}`), PROGRESS_MS)
 const begun = []
 for (const suite of suites) {
+  if (suite.waits === true) await Promise.all(begun)
   const reported = runAndReport(suite)
   begun.push(reported)
   if (suite.overlaps !== true) await reported

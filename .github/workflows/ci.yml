@@ -50,5 +50,9 @@ jobs:
         with:
           path: ~/.cache/balsa-releases
           key: releases-${{ hashFiles('tests/release/released-build.mjs') }}
+      # The gate installs Node.js 24 from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: git config --global --add safe.directory '*'
       - run: bash .ci/run

@@ -14,10 +14,17 @@ function prependPath(directory) {
 
 /** Puts a program on the PATH of this process, from conda-forge unless it is there already. @param {string} program @param {string} spec */
 export async function fromCondaForge(program, spec) {
-  if (await onPath(program)) return
-  const prefix = join(root, 'node_modules/.cache/conda', program)
+  if (!(await onPath(program))) await preferCondaForge(program, spec, program)
+}
+
+/**
+ * Installs a package from conda-forge, and puts its programs first on the PATH of this process.
+ * @param {string} program @param {string} spec @param {string} folder where it is kept, below node_modules/.cache/conda
+ */
+export async function preferCondaForge(program, spec, folder) {
+  const prefix = join(root, 'node_modules/.cache/conda', folder)
   if (!existsSync(join(prefix, 'bin', program))) {
-    if (!(await onPath('micromamba'))) throw new Error(`${program} is missing: put it on the PATH, or install micromamba`)
+    if (!(await onPath('micromamba'))) throw new Error(`${spec} is missing: install micromamba, or put ${program} on the PATH`)
     const { code, err } = await execute('micromamba', ['create', '-qy', '-p', prefix, '-c', 'conda-forge', spec], { timeoutMs: 900_000 })
     if (code !== 0) throw new Error(`cannot install ${spec} from conda-forge: ${err.slice(-500)}`)
   }

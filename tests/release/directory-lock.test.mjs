@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { contend, deleteClaims, newDirectory, skip, untilClaimed } from '../process/lock-holder.mjs'
-import { RELEASES, releasedBuild } from './released-build.mjs'
+import { releasedBuild, UPGRADED_RELEASES } from './released-build.mjs'
 
-for (const release of RELEASES) {
+for (const release of UPGRADED_RELEASES) {
   const checkout = releasedBuild(release).root
   for (const [system, imitate] of Object.entries({ Linux: '', macOS: 'darwin short-queue' })) {
     test(`${system}: ${release} and this release exclude each other, also while paused`, { timeout: 120_000, skip }, async (context) => {

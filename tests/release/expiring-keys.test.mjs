@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect } from 'balsa'
 import { BALSAD } from '../support/local-cluster.mjs'
-import { RELEASES, releasedBuild } from './released-build.mjs'
+import { releasedBuild, UPGRADED_RELEASES } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 
 const ttlMs = 3_600_000
 
-for (const name of RELEASES) {
+for (const name of UPGRADED_RELEASES) {
   const release = releasedBuild(name)
   for (const [member, program] of Object.entries({ [name]: release.balsad, current: BALSAD })) {
     test(`${name} and current clients share expiring keys and locks on a ${member} member`, async (t) => {

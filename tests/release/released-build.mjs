@@ -16,6 +16,8 @@ const RELEASED = {
 }
 /** @typedef {keyof typeof RELEASED} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
+/** The releases for the long tests of running clusters. `BALSA_RELEASES=newest` leaves the older ones to the soak. */
+export const UPGRADED_RELEASES = process.env['BALSA_RELEASES'] === 'newest' ? RELEASES.slice(-1) : RELEASES
 export const clusterVersionOf = (/** @type {Release} */ release) => RELEASED[release].clusterVersion
 /** The build cache. It is outside the checkout, so that clones share it, and per platform and Node.js ABI, because of a native module. */
 const CACHE = join(

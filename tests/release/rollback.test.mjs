@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
 import { connect } from 'balsa'
 import { BALSAD, until } from '../support/local-cluster.mjs'
-import { clusterVersionOf, RELEASES, releasedBuild } from './released-build.mjs'
+import { clusterVersionOf, releasedBuild, UPGRADED_RELEASES } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 
 const checksums = (dataDir) =>
@@ -14,7 +14,7 @@ const checksums = (dataDir) =>
     .filter((name) => statSync(join(dataDir, name)).isFile() && !/lock/i.test(name))
     .map((name) => [name, crc32(readFileSync(join(dataDir, name)))])
 
-for (const release of RELEASES) {
+for (const release of UPGRADED_RELEASES) {
   const old = { program: releasedBuild(release).balsad, flags: [] }
   const held = { program: BALSAD, flags: [`--max-cluster-version=${clusterVersionOf(release)}`] }
 

@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import { connect } from 'balsa'
 import { BALSAD, until } from '../support/local-cluster.mjs'
 import { oldClusterUnderWrites } from './old-cluster.mjs'
-import { clusterVersionOf, RELEASES, releasedBuild } from './released-build.mjs'
+import { clusterVersionOf, releasedBuild, UPGRADED_RELEASES } from './released-build.mjs'
 
-for (const name of RELEASES) {
+for (const name of UPGRADED_RELEASES) {
   const [release, oldVersion] = [releasedBuild(name), clusterVersionOf(name)]
   const hold = [`--max-cluster-version=${oldVersion}`]
 

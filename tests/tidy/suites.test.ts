@@ -65,10 +65,6 @@ describe('suites', () => {
     expect(await program(script(''))()).toMatchObject({ passed: 1, failed: 0 })
     expect(await program(script('console.log("why"); process.exit(3)'))()).toMatchObject({ failed: 1, output: 'why\n' })
   })
-  it('a background program runs at low priority, and its failure counts', async () => {
-    const result = await program(script('while (os.getPriority() !== 10); console.log("low"); process.exit(3)'), { background: true })()
-    expect(result).toEqual({ passed: 0, failed: 1, output: 'low\n' })
-  })
   it('a program that cannot be started fails', async () => {
     expect(await program(['./no-such-program'])()).toMatchObject({ passed: 0, failed: 1 })
   })
