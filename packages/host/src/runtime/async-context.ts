@@ -5,8 +5,11 @@
 import { AsyncResource } from 'node:async_hooks'
 
 const TYPE = 'Balsa'
-/** The symbols under which a resource holds its context: up to Node.js 22, and from 24. */
-const CONTEXT_KEYS: readonly unknown[] = ['kResourceStore', 'context_frame']
+/**
+ * The private symbols under which a resource holds its context: up to Node.js 22, from 24, and with `--no-async-context-frame` from 24.24.
+ * tests/process/async-context.test.mjs fails on a release that renames one.
+ */
+const CONTEXT_KEYS: readonly unknown[] = ['kResourceStore', 'context_frame', 'kAsyncLocalStorageContext']
 
 // A resource inherits the current context, and this module may be loaded during a request. Node.js has no call that leaves all contexts.
 const EMPTY = new AsyncResource(TYPE)
