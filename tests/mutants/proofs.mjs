@@ -86,6 +86,7 @@ export const CHECKS = {
     'expiry-past': ['O5b', 'A read at an earlier revision hides exactly the keys that have expired'],
     'expiry-late': ['O6c', 'No read that starts after the TTL finds the key, unless an election has shifted the deadline'],
     'increment-atomic': ['I12', 'Increments return distinct, rising values, and none is lost or doubled'],
+    'update-chain': ['Q1', 'Each update of a busy key replaces the value that its function saw, once, or is refused without an effect'],
     'job-lost': ['J1', 'Every job whose addition took effect is completed, no other job runs, and the drained queue leaves no keys'],
     'job-once': ['J2', 'The writes that a job commits take effect once'],
     'job-order': ['J3', "A group's jobs commit in the order in which they were added"],

@@ -87,4 +87,22 @@ export const storeRules = [
     swarm: ['deploy'],
     tests: ['packages/balsa/src/replicate/order.test.ts'],
   },
+  {
+    key: 'Q1',
+    title: 'an update that saw a predicted value is written although the key has another',
+    patches: [['kv/api/convenience/update-attempt', '{ key, value: seen.predicted }', "{ key, is: '>', modRevision: 0 }"]],
+    swarm: ['store'],
+  },
+  {
+    key: 'Q2',
+    title: 'an overloaded line refuses nobody, so each turn goes to a call without time',
+    patches: [['raft/replica/pace', 'late.push(call)', 'continue']],
+    tests: ['packages/service/src/overload.test.ts'],
+  },
+  {
+    key: 'Q3',
+    title: 'the first write after a freeze is sent in a session that may have expired',
+    patches: [['kv/api/calls/session-keeper', 'nowMs - session.renewedMs <= DOUBTFUL_AFTER * session.ttlMs', 'true']],
+    tests: ['packages/service/src/frozen-client.test.ts'],
+  },
 ]

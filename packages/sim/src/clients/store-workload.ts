@@ -12,6 +12,7 @@ import { textOf } from './direct-client.js'
 import { ExpiryWorkload } from './expiry-workload.js'
 import { LockWorkload } from './lock-workload.js'
 import { OrderWorkload } from './order-workload.js'
+import { UpdateWorkload } from './update-workload.js'
 
 /** The prefix of this workload's keys. */
 const ROOT = 's/'
@@ -49,7 +50,7 @@ class Seen {
 }
 
 /**
- * Runs transactions, ranges, leases and watches together with the lock, order and expiry workloads. It checks:
+ * Runs transactions, ranges, leases and watches together with the lock, order, update and expiry workloads. It checks:
  *
  * - txn-atomic: keys that are always written together are always seen together, in ranges and in watches.
  * - lease-early: a leased key lives for its TTL after the grant or renewal was sent, even on the fastest clock.
@@ -72,6 +73,7 @@ export class StoreWorkload {
   readonly #counter: CounterWorkload
   readonly #order: OrderWorkload
   readonly #expiry: ExpiryWorkload
+  readonly #updates: UpdateWorkload
   /** The clients that have seen cluster version 4. */
   readonly #upgraded = new Set<Client>()
   #next = 1
@@ -86,6 +88,7 @@ export class StoreWorkload {
     this.#locks = new LockWorkload(world, random.fork(), clients, Math.min(thinkMs, 400))
     this.#order = new OrderWorkload(world, random.fork())
     this.#expiry = new ExpiryWorkload(world, random.fork(), clients, maxDrift)
+    this.#updates = new UpdateWorkload(world, random.fork())
     this.#maxDrift = maxDrift
   }
 
@@ -100,6 +103,7 @@ export class StoreWorkload {
       this.#loops.repeat(2 * this.#thinkMs, () => this.#counter.increment(client, DEADLINE_MS))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#expiringKey(client))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#ifUpgraded(client, () => this.#order.write(client)))
+      this.#loops.repeat(4 * this.#thinkMs, () => this.#ifUpgraded(client, () => this.#updates.burst(client, DEADLINE_MS)))
       const seen = new Seen()
       this.#seen.push(seen)
       this.#watch(client, seen).catch((error: unknown) => this.#loops.failed(error))

@@ -101,6 +101,7 @@ const STATES: readonly string[] = [
   'old term answered',
   'lock lost',
   'counter incremented',
+  'busy key updated',
   'writes applied in order',
   'refused by the machine OUT_OF_ORDER',
   'read before a common deadline',
