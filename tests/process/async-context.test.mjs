@@ -1,6 +1,7 @@
 /** Tests in which `AsyncLocalStorage` context each callback of the public API runs, and that Balsa keeps no context alive. */
 import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { execFileSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -285,4 +286,16 @@ test('testCluster follows the same rule', LIMIT, async () => {
   const plain = await as('opener', () => testCluster({ machine: () => note() && machineFor(applied), opened: note, fingerprint: note }))
   await other(() => plain.propose(Uint8Array.of(1)))
   assert.deepEqual([[...given], [...applied]], [['opener'], [undefined]])
+})
+
+test("a command does not see the loader's context with either implementation of AsyncLocalStorage", LIMIT, () => {
+  const program = `
+    const storage = new (require('node:async_hooks').AsyncLocalStorage)()
+    const { testCluster } = storage.run('loader', () => require('balsa'))
+    testCluster({ initial: {}, commands: { user: () => storage.getStore() ?? 'none' } })
+      .then((cluster) => cluster.commands.user())
+      .then(console.log)`
+  const variants = [[], ['--no-async-context-frame'], ['--experimental-async-context-frame']]
+  for (const flags of variants.filter((given) => given.every((flag) => process.allowedNodeEnvironmentFlags.has(flag))))
+    assert.equal(execFileSync(process.execPath, [...flags, '-e', program], { encoding: 'utf8' }), 'none\n', flags.join())
 })
