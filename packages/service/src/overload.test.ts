@@ -1,7 +1,7 @@
 /** Offers each kind of call at ten times its capacity, over a round trip of 40 ms. The rate of successes must not fall. */
 import { Client, type ClientOptions } from '@balsa/client'
 import { MAX_CLUSTER_VERSION } from '@balsa/kv'
-import { type Clock, crc32, type Dialer } from '@balsa/raft'
+import { type BalsaError, type Clock, crc32, type Dialer } from '@balsa/raft'
 import { capacityOf, offer } from 'overload'
 import { holdSyncs } from 'virtual-cluster'
 import { expect, it } from 'vitest'
@@ -65,7 +65,7 @@ const KINDS: readonly Kind[] = [
   { name: 'put over a slow link', callers: 16, bytesPerMs: 100, warmUpMs: 5000, call: ({ store }) => store.put('k', new Uint8Array(1000)) },
   {
     name: 'update with a slow function',
-    callers: 12,
+    callers: 4,
     call: ({ store, sleep }) => store.json<number>().update('stock', async (stock = 0) => (await sleep(20), stock - 1)),
   },
   {
@@ -101,6 +101,34 @@ it('a burst that fits into its deadline is served whole, also after a stall', as
   await clock.advanceAsync(2000)
   release()
   expect((await cluster.run(burst)).at(-1)).toBe(100)
+})
+
+it('the writes that wait at the end of a long stall are served', async () => {
+  const { cluster, store, clock } = await connect()
+  const release = holdSyncs(...cluster.members)
+  const codes: Promise<string>[] = []
+  for (let at = 0; at < 400; at++) {
+    codes.push(
+      store.put('k', 'v').then(
+        () => 'ok',
+        ({ code }: BalsaError) => code,
+      ),
+    )
+    await clock.advanceAsync(10)
+  }
+  release()
+  expect(new Set((await cluster.run(Promise.all(codes))).slice(-40))).toEqual(new Set(['ok']))
+})
+
+it('a window that grows again after a stall is not taken for the capacity', async () => {
+  const { cluster, store, clock } = await connect({ deadlineMs: 2000 })
+  const release = holdSyncs(...cluster.members)
+  const stalled = Array.from({ length: 20 }, () => store.put('k', 'v'))
+  await clock.advanceAsync(400)
+  release()
+  await cluster.run(Promise.race(stalled))
+  const burst = Array.from({ length: 5000 }, () => store.put('k', 'v'))
+  expect(await cluster.run(Promise.all([...stalled, ...burst]))).toHaveLength(5020)
 })
 
 it('a busy item sells over ten times as fast to 32 callers as to one', async () => {

@@ -32,6 +32,8 @@ interface Measurement {
   readonly turnMs: number
   /** The time by which one call delays those behind it, or 0 if unknown. */
   readonly perCallMs: number
+  /** How many calls the period has served. */
+  readonly served: number
 }
 
 /** A measurement counts once three of the last five periods have reached it. An election or a pause slows two, and so costs no call. */
@@ -41,11 +43,13 @@ const AGREEING_PERIODS = 3
 const SPARE_TURNS = 1.5
 /** A call that timed out needed more time than it had: assume twice as much, and at least this fraction of its deadline. */
 const TIMED_OUT_FRACTION = 1 / 4
+/** A line that serves this many times as many calls as in the period before has not reached its capacity. */
+const GROWTH = 1.5
 const NONE: readonly never[] = []
 
 export class Pace {
   readonly #clock: Clock
-  readonly #periods: Measurement[] = []
+  #periods: Measurement[] = []
   #periodStartMs: number
   #served = 0
   #longestMs = 0
@@ -78,25 +82,27 @@ export class Pace {
   }
 
   #endPeriod(nowMs: number, oldest: Waiter | undefined): void {
-    if (oldest === undefined) {
-      this.#periods.length = 0
-    } else {
-      const observedMs = this.#served === 0 ? Infinity : (nowMs - this.#periodStartMs) / this.#served
-      // The period shows the line's capacity only if a call waited throughout. Otherwise it shows a lower bound.
-      const isSaturated = oldest.madeMs <= this.#periodStartMs && this.#served > 0
-      const perCallMs = isSaturated ? observedMs : Math.min(observedMs, this.#periods.at(-1)?.perCallMs ?? 0)
-      this.#periods.push({ turnMs: this.#longestMs, perCallMs })
-      if (this.#periods.length > PERIODS) this.#periods.shift()
-    }
+    // Periods that served nothing may have met an outage, so they count only until one serves.
+    const earlier = this.#periods.filter(({ served }) => served > 0 || this.#served === 0).slice(1 - PERIODS)
+    this.#periods =
+      oldest === undefined ? [] : [...earlier, { turnMs: this.#longestMs, perCallMs: this.#perCallMs(nowMs, oldest), served: this.#served }]
     this.#periodStartMs = nowMs
     this.#served = 0
     this.#longestMs = 0
     this.#hasTimeouts = false
   }
+
+  #perCallMs(nowMs: number, oldest: Waiter): number {
+    const last = this.#periods.at(-1)
+    if (last === undefined || this.#served === 0 || this.#served > GROWTH * last.served + 1) return 0
+    const observedMs = (nowMs - this.#periodStartMs) / this.#served
+    // The period shows the line's capacity only if a call waited throughout. Otherwise it shows a lower bound.
+    return oldest.madeMs <= this.#periodStartMs ? observedMs : Math.min(observedMs, last.perCallMs)
+  }
 }
 
 /** Returns the calls that would have time for fewer than `turns` turns, once the remaining calls ahead of them have begun. */
-function lateCalls<Call extends Waiter>(calls: readonly Call[], nowMs: number, pace: Measurement, turns: number): Call[] {
+function lateCalls<Call extends Waiter>(calls: readonly Call[], nowMs: number, pace: Omit<Measurement, 'served'>, turns: number): Call[] {
   const late: Call[] = []
   let endMs = nowMs + turns * pace.turnMs
   for (const call of calls) {

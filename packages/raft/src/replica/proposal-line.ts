@@ -1,10 +1,13 @@
 import { offAbort, onAbort } from '../base/abort-listeners.js'
-import { BalsaError } from '../base/errors.js'
+import type { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import { type CallOptions, cancelled } from './calls.js'
 import { cannotFinish, Pace, type Waiter, type WaitingLine } from './pace.js'
 import { overloaded } from './proposals.js'
 import { type SentWrite, WriteWindow } from './write-window.js'
+
+/** How much too early a deadline's timer may fire. */
+const EARLY_TIMER_MS = 2
 
 interface HeldCommand extends Waiter {
   begin(): void
@@ -39,7 +42,7 @@ export class ProposalLine {
     const hasTurn = this.#held.size === 0 && this.#inFlight < this.#window.size
     // `propose` refuses a call that has already ended, or whose deadline is not a number.
     if (!(deadlineMs > 0) || options?.signal?.aborted === true) return propose(options)
-    if (hasTurn) return this.#begin(deadlineMs, propose(options))
+    if (hasTurn) return this.#begin({ madeMs, deadlineMs }, propose(options))
     if (this.#inFlight + this.#held.size >= this.#maxPending) return Promise.reject(overloaded(`${this.#maxPending} commands are pending`))
     return this.#hold({ madeMs, deadlineMs }, options, () => propose({ ...options, untilMs: madeMs + deadlineMs }))
   }
@@ -56,7 +59,7 @@ export class ProposalLine {
         ...waiter,
         begin: () => {
           leave()
-          resolve(this.#begin(waiter.deadlineMs, propose()))
+          resolve(this.#begin(waiter, propose()))
         },
         refuse: (error) => {
           leave()
@@ -71,7 +74,7 @@ export class ProposalLine {
     })
   }
 
-  #begin<Result>(deadlineMs: number, proposed: Promise<Result>): Promise<Result> {
+  #begin<Result>({ madeMs, deadlineMs }: Waiter, proposed: Promise<Result>): Promise<Result> {
     const turn = { begunMs: this.#clock.now(), deadlineMs, responsesBefore: this.#window.responses }
     this.#inFlight += 1
     return proposed.then(
@@ -81,8 +84,8 @@ export class ProposalLine {
         return result
       },
       (error: unknown) => {
-        // A refusal says nothing about the load.
-        if (error instanceof BalsaError && error.code === 'OUTCOME_UNKNOWN') this.#measure(turn, false)
+        // A refusal or an abort says nothing about the load.
+        if (this.#clock.now() >= madeMs + deadlineMs - EARLY_TIMER_MS) this.#measure(turn, false)
         this.#next()
         throw error
       },

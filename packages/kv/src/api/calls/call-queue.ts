@@ -209,8 +209,8 @@ export class CallQueue {
 
   #finished(call: Call, unanswered: boolean): void {
     const line = this.#remove(call)
-    // A call that was retried until it timed out has met an outage, which says nothing about the load.
-    if (line !== null && call.begunMs !== null && (!unanswered || call.lastError === null))
+    // An aborted call says nothing about the load. Nor does one that was retried until it timed out: it has met an outage.
+    if (line !== null && call.begunMs !== null && (!unanswered || (call.hasTimedOut && call.lastError === null)))
       for (const late of line.turnEnded(call, call.begunMs, !unanswered)) late.refuse(cannotFinish(late))
     if (unanswered) this.#environment.clock.defer(() => this.#pump())
     else this.#pump(line === this.#writes)

@@ -92,6 +92,7 @@ export class Call {
   #lastError: BalsaError | null = null
   /** When the call made its first attempt, or null while it is queued. */
   begunMs: number | null = null
+  hasTimedOut = false
   /** Set when a write is sent in a session; null for other requests. */
   stamp: Sending | null = null
 
@@ -245,6 +246,7 @@ export class Call {
   }
 
   #expired(): void {
+    this.hasTimedOut = true
     const cause = this.#lastError ?? this.#owner.blockedBy(this)
     const text = `no answer within ${this.deadlineMs} ms${cause === null ? '' : `; last error: ${cause.code}: ${cause.message}`}`
     const hint = cause?.hint ?? 'Check that a majority of the members is running and reachable.'

@@ -6,6 +6,7 @@ import { unexpectedResponse } from '../calls/transactions.js'
 import { type BytesLike, type Condition, type Fence, KeyValue, type Operation } from '../store-types.js'
 import type { Budget, ConvenienceEnvironment } from './budget.js'
 import { getMany } from './get-many.js'
+import type { Prediction } from './predicted-entry.js'
 import type { Store } from './types.js'
 
 export type EntriesUpdater = Parameters<Store['updateMany']>[1]
@@ -28,7 +29,7 @@ export interface Update {
 }
 
 /** What a function saw of a key: the entry that was read, or the value that an earlier update is writing (null for a delete). */
-export type Seen = { readonly entry: KeyValue | null } | { readonly predicted: Uint8Array | null }
+export type Seen = { readonly entry: KeyValue | null } | ({ readonly predicted: Uint8Array | null } & Prediction)
 
 /** What a function asks for. */
 export interface Changes {
@@ -57,7 +58,7 @@ export async function readKeys(environment: ConvenienceEnvironment, keys: readon
   return [await environment.store.get(key, budget.remaining())]
 }
 
-/** Returns the new entries by the keys' indexes, or null after a conflict. */
+/** Returns the new entries by the keys' indexes, or null after a conflict. Confirms the predictions in `seen`. */
 export async function writeChanges(
   { store }: ConvenienceEnvironment,
   { keys, budget, fence, ttlMs: commonTtlMs }: Update,
@@ -70,12 +71,13 @@ export async function writeChanges(
     const ttlMs = ttls.get(at) ?? commonTtlMs
     return { type: 'put', key, value, ...(ttlMs === undefined ? { lease: exists(seen[at] as Seen) ? 'keep' : 0n } : { ttlMs }) }
   })
+  const predicted = seen.flatMap((one, at) => ('predicted' in one && one.predicted !== null ? [{ one, key: keys[at] as Uint8Array }] : []))
   const fences = fence === undefined ? [] : [{ key: fence.key, createRevision: fence.createRevision }]
   const { succeeded, results, revision } = await store.transaction(
     {
       compare: [...fences, ...keys.map((key, at) => isStill(key, seen[at] as Seen))],
-      success: [...operations, ...added],
-      failure: fences.map(({ key }) => ({ type: 'range', key, keysOnly: true })),
+      success: [...predicted.map(({ key }) => metadataOf(key)), ...operations, ...added],
+      failure: fences.map(({ key }) => metadataOf(key)),
     },
     budget.remaining(),
   )
@@ -83,9 +85,13 @@ export async function writeChanges(
     if (results[0]?.type === 'range' && results[0].entries[0]?.createRevision !== fence?.createRevision) throw refusalError('FENCED')
     return null
   }
+  for (const [place, { one }] of predicted.entries()) {
+    const [entry] = results[place]?.type === 'range' ? results[place].entries : []
+    if (entry !== undefined) one.confirmed = new KeyValue(entry.key, entry.value, entry, revision - 1)
+  }
   const written = new Map<number, KeyValue | null>()
   for (const [place, { key, at, value }] of writes.entries()) {
-    const result = results[place]
+    const result = results[predicted.length + place]
     if (value === null) written.set(at, null)
     else if (result?.type === 'put') written.set(at, new KeyValue(key, value, result, revision))
     else throw unexpectedResponse(result?.type ?? 'no result')
@@ -95,6 +101,8 @@ export async function writeChanges(
 
 export const withWritten = (entries: Entries, written: ReadonlyMap<number, KeyValue | null>): Entries =>
   entries.map((entry, at) => (written.has(at) ? (written.get(at) ?? null) : entry))
+
+const metadataOf = (key: Uint8Array): Operation => ({ type: 'range', key, keysOnly: true })
 
 const exists = (seen: Seen): boolean => ('entry' in seen ? seen.entry : seen.predicted) !== null
 

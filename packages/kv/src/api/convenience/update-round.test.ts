@@ -98,6 +98,26 @@ it('a function that leaves the key, or throws, has seen a stored value', async (
   expect(await read()).toBe('rivalab')
 })
 
+it('an entry that a function has kept has its real revisions afterwards', async () => {
+  const { store, behind } = await setup()
+  const view = store.namespace('n/')
+  const kept: (KeyValue | null)[] = []
+  const calls = () => [view.update('k', add('a')), view.update('k', (entry) => (kept.push(entry), 'b'))]
+  const [a, b] = (await behind(calls, view, 'n/k')) as KeyValue[]
+  expect(kept.map((entry) => entry?.toJSON())).toEqual([{ ...a?.toJSON(), revision: Number(b?.modRevision) - 1 }])
+})
+
+it('a function that reads other keys sees the writes of the updates before it', async () => {
+  const { store, rival, behind, read } = await setup()
+  const guarded = () =>
+    store.updateMany(['k'], async ([guard], transaction) => {
+      transaction.add({ type: 'put', key: 'x', value: `${(await rival.get('x'))?.text() ?? ''}*` })
+      return [`${guard?.text()}*`]
+    })
+  await behind(() => [guarded(), guarded(), guarded()])
+  expect([await read(), await read('x')]).toEqual(['1***', '***'])
+})
+
 it('no result is stored that was computed from a write that failed', async () => {
   const { store, behind, read } = await setup()
   const fence = { key: Uint8Array.of(1), createRevision: 1 }

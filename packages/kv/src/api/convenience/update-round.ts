@@ -6,7 +6,8 @@
  * the outcome of another.
  *
  * Only that transaction confirms a predicted value. If a function fails on such a value, reads its revisions, or does not replace it, the
- * round ends, and the function runs again at the start of the next.
+ * round ends, and the function runs again at the start of the next. So does one that waits for I/O, because what it reads there might lack
+ * the earlier writes of the round.
  */
 import { BalsaError } from '@balsa/raft'
 import type { KeyValue } from '../store-types.js'
@@ -17,6 +18,9 @@ import type { WaitingUpdate } from './waiting-update.js'
 
 /** A transaction's condition repeats each predicted value, so the round ends at a larger one. */
 const MAX_PREDICTED_BYTES = 64 * 1024
+
+/** A function that has not returned after this many microtasks counts as waiting for I/O. A JSON view needs about twenty. */
+const MAX_MICROTASKS = 50
 
 /** Resolves when every update has settled or waits again. Never rejects. */
 export async function runRound(environment: ConvenienceEnvironment, updates: readonly WaitingUpdate[]): Promise<void> {
@@ -74,17 +78,22 @@ class Round {
   async #turn(waiting: WaitingUpdate): Promise<void> {
     const { update } = waiting
     const seen = update.names.map((name) => this.#keys.get(name) as Seen)
-    const run = { hasMisread: false }
-    const entries = seen.map((one, at) => entryOf(update.keys[at] as Uint8Array, one, () => (run.hasMisread = true)))
+    const entries = seen.map((one, at) => entryOf(update.keys[at] as Uint8Array, one))
+    const running = runUpdater(update, entries)
+    const hasWaited = !(await settlesAtOnce(running))
+    // Later functions probably wait too, and would run in vain.
+    if (hasWaited) this.#isOver = true
     let changes: Changes
     try {
       // The race ends the wait for a function that outlasts its deadline.
-      changes = await Promise.race([runUpdater(update, entries), waiting.result as Promise<never>])
+      changes = await Promise.race([running, waiting.result as Promise<never>])
     } catch (error) {
       return seen.some(isPredicted) && !waiting.isSettled ? this.#repeat(waiting) : waiting.fail(error)
     }
     if (waiting.isSettled) return
-    if (run.hasMisread || seen.some((one, at) => isPredicted(one) && changes.values[at] === undefined)) return this.#repeat(waiting)
+    const isUnconfirmable = (one: Seen, at: number): boolean =>
+      'predicted' in one && (hasWaited || one.wasMisread || changes.values[at] === undefined)
+    if (seen.some(isUnconfirmable)) return this.#repeat(waiting)
     if (isEmpty(changes)) return waiting.succeed(entries)
     this.#predict(update.names, changes)
     this.#writes.push(this.#write(waiting, seen, entries, changes))
@@ -95,7 +104,7 @@ class Round {
       const value = values[at]
       if (value === undefined) continue
       if (value !== null && value.length > MAX_PREDICTED_BYTES) this.#isOver = true
-      else this.#keys.set(name, { predicted: value === null ? null : new Uint8Array(value) })
+      else this.#keys.set(name, { predicted: value === null ? null : new Uint8Array(value), wasMisread: false, confirmed: null })
     }
   }
 
@@ -122,8 +131,16 @@ class Round {
 
 const isPredicted = (seen: Seen): boolean => 'predicted' in seen
 
+async function settlesAtOnce(work: Promise<unknown>): Promise<boolean> {
+  const state = { isSettled: false }
+  const settled = (): void => void (state.isSettled = true)
+  work.then(settled, settled)
+  for (let left = MAX_MICROTASKS; left > 0 && !state.isSettled; left--) await Promise.resolve()
+  return state.isSettled
+}
+
 /** Copies the bytes, because a function may change those of its entries. */
-function entryOf(key: Uint8Array, seen: Seen, onMisread: () => void): KeyValue | null {
-  if ('predicted' in seen) return seen.predicted && predictedEntry(new Uint8Array(key), new Uint8Array(seen.predicted), onMisread)
+function entryOf(key: Uint8Array, seen: Seen): KeyValue | null {
+  if ('predicted' in seen) return seen.predicted && predictedEntry(new Uint8Array(key), new Uint8Array(seen.predicted), seen)
   return seen.entry && copyEntry(seen.entry, new Uint8Array(key), new Uint8Array(seen.entry.value))
 }
