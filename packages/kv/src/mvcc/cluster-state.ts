@@ -3,13 +3,16 @@
  *
  *     varint version | varint maxHistoryBytes | varint restartedAtMs + 1 (0 = never) | varint epochs |
  *     per epoch, oldest first: varint number | varint id | varint term | varint revision |
+ *     from cluster version 6: the age of the revisions (revision-ages.ts) |
  *     after the first clock command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { MIN_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'
 import { type KeyClock, readKeyClock, writeKeyClock } from './key-clock.js'
+import { type AgeSpan, readAgeSpans, writeAgeSpans } from './revision-ages.js'
 
 /**
  * The part of the history that one leader wrote. Indexes, terms and revisions repeat when a cluster is re-created, restored or rolled
@@ -33,6 +36,8 @@ export interface ClusterState {
   readonly epochs: readonly Epoch[]
   /** Tracks downtime for expiring keys. Absent until a leader has logged the wall-clock time. */
   readonly keyClock?: KeyClock
+  /** When the revisions were written. No command's result depends on it. Before cluster version 6 each member has its own, in memory. */
+  readonly ages?: readonly AgeSpan[]
 }
 
 export const downtimeOf = ({ keyClock }: ClusterState): number => keyClock?.downtimeMs ?? 0
@@ -80,10 +85,11 @@ export function checkHistory({ epochs }: ClusterState, revision: number, seen: H
   return seen.revision <= revision ? 'same' : 'ahead'
 }
 
-export function encodeCluster({ version, maxHistoryBytes, restartedAtMs, epochs, keyClock }: ClusterState): Uint8Array {
+export function encodeCluster({ version, maxHistoryBytes, restartedAtMs, epochs, keyClock, ages = [] }: ClusterState): Uint8Array {
   const writer = new ByteWriter(256)
   for (const field of [version, maxHistoryBytes, (restartedAtMs ?? -1) + 1, epochs.length]) writer.varint(field)
   for (const { number, id, term, revision } of epochs) for (const field of [number, id, term, revision]) writer.varint(field)
+  if (hasRule(version, 'revisionAges')) writeAgeSpans(writer, ages)
   if (keyClock !== undefined) writeKeyClock(writer, keyClock)
   return writer.take()
 }
@@ -101,9 +107,17 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
     term: reader.varint('term'),
     revision: reader.varint('revision'),
   }))
+  const ages = hasRule(version, 'revisionAges') ? readAgeSpans(reader) : []
   const clock = reader.remaining > 0 ? { keyClock: readKeyClock(reader) } : {}
   reader.end()
-  return { version, maxHistoryBytes, restartedAtMs: restarted === 0 ? null : restarted - 1, epochs, ...clock }
+  return {
+    version,
+    maxHistoryBytes,
+    restartedAtMs: restarted === 0 ? null : restarted - 1,
+    epochs,
+    ...(ages.length > 0 && { ages }),
+    ...clock,
+  }
 }
 
 export function writeCluster(to: Pick<WriteBatch, 'put'>, cluster: ClusterState): void {

@@ -37,6 +37,7 @@ import { VersionWriter, type Written } from './writer.js'
 import { ChangedKeys, type EventJournal } from './event-journal.js'
 import { parseCounter } from '../model/counter.js'
 import { type ClusterState, downtimeOf, isKeyClockSet, withEpoch, writeCluster } from './cluster-state.js'
+import { isSpanOver, withSpan } from './revision-ages.js'
 import { LeaseWrites } from './lease-writes.js'
 import { isKeyLease, queueKey } from '../model/lease-ids.js'
 import { withReading } from './key-clock.js'
@@ -225,7 +226,9 @@ export class StoreWrites {
     const { cluster, revision } = this.#counters
     const version = Math.max(RULE_VERSIONS.epochs, cluster.version, clusterVersion)
     const restartedAtMs = restarted ? timeMs : cluster.restartedAtMs
-    this.#counters.cluster = withEpoch({ ...cluster, version, maxHistoryBytes, restartedAtMs }, { id, term, revision })
+    // Members must store equal ages, so drop those that each has kept in memory.
+    const ages = hasRule(version, 'revisionAges') === hasRule(cluster.version, 'revisionAges') ? (cluster.ages ?? []) : []
+    this.#counters.cluster = withEpoch({ ...cluster, version, maxHistoryBytes, restartedAtMs, ages }, { id, term, revision })
     writeCluster(this.#batch, this.#counters.cluster)
   }
 
@@ -242,12 +245,14 @@ export class StoreWrites {
 
   /** Runs before every command: expires overdue leases, and sweeps a little of the compacted history. */
   prepare(timeMs: number, command: Command | null = null): void {
-    if (command?.type === 'clock' || this.#hasOverdue(timeMs)) toEnd(this.prepareInSteps(timeMs, command, STEP_KEYS))
-    else sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
+    if (command?.type === 'clock' || this.#hasOverdue(timeMs)) return toEnd(this.prepareInSteps(timeMs, command, STEP_KEYS))
+    this.#recordAge(timeMs, false)
+    sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
   *prepareInSteps(timeMs: number, command: Command | null, stepKeys: number): Steps<void> {
     const isClockSet = command?.type === 'clock' && this.#setKeyClock(command.term, command.wallMs, timeMs)
+    this.#recordAge(timeMs, isClockSet)
     if (isClockSet || this.#hasOverdue(timeMs)) {
       const { historyBytes } = this.#counters
       if (isClockSet) yield* this.#leaseWrites.catchUp(timeMs, stepKeys)
@@ -255,6 +260,17 @@ export class StoreWrites {
       yield* keepUp(this.#batch, this.#counters, this.#history, historyBytes)
     }
     sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
+  }
+
+  /** `isClockSet`: downtime has just been counted. The revisions of this epoch came after it, so they must not age by it. */
+  #recordAge(timeMs: number, isClockSet: boolean): void {
+    const { cluster, revision, compactedRevision } = this.#counters
+    const ages = cluster.ages ?? []
+    const nowMs = timeMs + downtimeOf(cluster)
+    if (!isClockSet && !isSpanOver(ages, nowMs)) return
+    const afterRevision = isClockSet ? (cluster.epochs.at(-1)?.revision ?? revision) : revision
+    this.#counters.cluster = { ...cluster, ages: withSpan(ages, afterRevision, compactedRevision, nowMs) }
+    if (hasRule(cluster.version, 'revisionAges')) writeCluster(this.#batch, this.#counters.cluster)
   }
 
   #hasOverdue(timeMs: number): boolean {

@@ -1,0 +1,59 @@
+/**
+ * When the revisions of the history were written, so that a retention applies across restarts. Times are key time (key-clock.ts), which
+ * includes downtime. Old spans are merged, so a year takes a few hundred spans, and an age is too low by at most a sixteenth and a second.
+ *
+ *     varint spans | per span, oldest first: varint fromRevision | varint untilMs, each minus that of the previous span
+ */
+import type { ByteReader, ByteWriter } from '@balsa/raft'
+
+/** The revisions from `fromRevision` up to the start of the next span were written before `untilMs`. */
+export interface AgeSpan {
+  readonly fromRevision: number
+  readonly untilMs: number
+}
+
+const SPAN_MS = 1000
+/** Two spans are merged if together they cover at most this share of their age. */
+const MERGED_SHARE = 1 / 16
+
+/** Whether a revision that is written at `nowMs` needs a new span. */
+export const isSpanOver = (spans: readonly AgeSpan[], nowMs: number): boolean => nowMs >= (spans[spans.length - 1]?.untilMs ?? 0)
+
+/** Starts a span for the revisions after `afterRevision`, and forgets the spans that are compacted. */
+export function withSpan(spans: readonly AgeSpan[], afterRevision: number, compactedRevision: number, nowMs: number): readonly AgeSpan[] {
+  const untilMs = Math.floor(nowMs) + SPAN_MS
+  // Revisions without a span are from an earlier release. Count them as written now.
+  const earlier = spans.length > 0 ? spans.filter(({ fromRevision }) => fromRevision <= afterRevision) : [{ fromRevision: 0, untilMs }]
+  const kept: AgeSpan[] = []
+  for (const [at, span] of earlier.entries()) {
+    if ((earlier[at + 1]?.fromRevision ?? afterRevision + 1) <= compactedRevision + 1) continue
+    const [before, last] = [kept.at(-2), kept.at(-1)]
+    const merges = before !== undefined && last !== undefined && span.untilMs - before.untilMs <= MERGED_SHARE * (nowMs - span.untilMs)
+    if (merges) kept[kept.length - 1] = { fromRevision: last.fromRevision, untilMs: span.untilMs }
+    else kept.push(span)
+  }
+  return [...kept, { fromRevision: afterRevision + 1, untilMs: Math.max(untilMs, kept.at(-1)?.untilMs ?? 0) }]
+}
+
+/** Returns the newest revision that is known to have existed at `timeMs`, or 0. `revision` is the store's current one. */
+export function revisionAt(spans: readonly AgeSpan[], revision: number, timeMs: number): number {
+  const at = spans.findLastIndex(({ untilMs }) => untilMs <= timeMs)
+  return at < 0 ? 0 : (spans[at + 1]?.fromRevision ?? revision + 1) - 1
+}
+
+export function writeAgeSpans(writer: ByteWriter, spans: readonly AgeSpan[]): void {
+  writer.varint(spans.length)
+  for (const [at, { fromRevision, untilMs }] of spans.entries()) {
+    writer.varint(fromRevision - (spans[at - 1]?.fromRevision ?? 0))
+    writer.varint(untilMs - (spans[at - 1]?.untilMs ?? 0))
+  }
+}
+
+export function readAgeSpans(reader: ByteReader): readonly AgeSpan[] {
+  let [fromRevision, untilMs] = [0, 0]
+  return Array.from({ length: reader.count('age spans', 2) }, () => {
+    fromRevision += reader.varint('fromRevision')
+    untilMs += reader.varint('untilMs')
+    return { fromRevision, untilMs }
+  })
+}
