@@ -1,6 +1,7 @@
 /** Tests, over real sockets, members that have missed a change of rights. */
 import { Client } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
+import { invariant } from '@balsa/raft'
 import { expect, it, onTestFinished } from 'vitest'
 import { MemberCluster } from './member-cluster.test-support.js'
 import { Member } from './member.js'
@@ -41,7 +42,9 @@ async function enableAuthentication(member: Member): Promise<void> {
 
 async function restart(cluster: MemberCluster, stopped: Member): Promise<Member> {
   const at = cluster.members.indexOf(stopped)
-  const member = await Member.start(cluster.options[at])
+  const options = cluster.options[at]
+  invariant(options !== undefined, 'the member belongs to the cluster')
+  const member = await Member.start(options)
   cluster.members[at] = member
   return member
 }
