@@ -11,9 +11,6 @@ export {
   /** @deprecated Internal. */ withNames,
 } from './admin/member-status.js'
 export type {
-  /** @deprecated Internal. */ AutoCompactionSetting,
-} from './background/auto-compaction.js'
-export type {
   /** @deprecated Internal. */ Divergence,
   /** @deprecated Internal. */ Suspect,
 } from './background/divergence-watch.js'
@@ -80,6 +77,7 @@ export {
   /** @deprecated Internal. */ type ServiceMetrics,
 } from './ports/metrics.js'
 export type {
+  /** @deprecated Internal. */ AutoCompactionSetting,
   /** @deprecated Internal. */ KvReplica,
   /** @deprecated Internal. */ ServiceOptions,
 } from './service-options.js'

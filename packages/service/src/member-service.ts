@@ -8,6 +8,7 @@ import {
   type MemberStatus,
   type Principal,
 } from '@balsa/kv'
+import { COMPACT } from '@balsa/kv/internal'
 import { BalsaError, type MemberId } from '@balsa/raft'
 import { AccessGate, GATE } from './access-gate.js'
 import { AdminRequests } from './admin/admin-requests.js'
@@ -103,6 +104,8 @@ export class MemberService {
     this.#tracker = background ? new ReadinessTracker(replica) : null
     // Compare state hashes as soon as the member is ready, because it may have restarted with a history that differs from the cluster's.
     void this.#tracker?.first.then(() => this.#duties?.compare())
+    // Apply the retention then too, because a script may close the store before the first tick.
+    void this.#tracker?.first.then(() => this.#leaderDuty[COMPACT](replica))
     void replica.closed.then(() => this.#duties?.stop())
   }
 

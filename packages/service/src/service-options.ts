@@ -1,6 +1,6 @@
 import type { CommandResult, KvAnswer, KvQuery, KvStateMachine } from '@balsa/kv'
+import type { RetentionSetting } from '@balsa/kv/internal'
 import { type Clock, type Crc32, DEFAULT_ELECTION_TIMEOUT_MS, type Dialer, type MemberId, type Random, type Replica } from '@balsa/raft'
-import type { AutoCompactionSetting } from './background/auto-compaction.js'
 import type { ClientLimits } from './native/client-limits.js'
 import { anonymousOnly, type Authenticator } from './ports/authenticator.js'
 import { type Logger, SILENT_LOGGER } from './ports/logger.js'
@@ -8,6 +8,9 @@ import { NO_METRICS, type ServiceMetrics } from './ports/metrics.js'
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from './store/request-limits.js'
 
 export type KvReplica = Replica<CommandResult, KvQuery, KvAnswer>
+
+/** The history to keep: a period, or a number of revisions. */
+export type AutoCompactionSetting = RetentionSetting
 
 export interface ServiceOptions extends Partial<RequestLimits> {
   readonly replica: KvReplica

@@ -46,7 +46,9 @@ import { StateHash } from '../model/state-hash.js'
 import { EventJournal } from '../mvcc/event-journal.js'
 import { WatchHub, type WatchLimits } from '../watch/hub.js'
 import { requireSupported } from '../model/cluster-version.js'
-import { checkHistory, type Epoch, type HistoryPosition, type HistoryVerdict, isKeyClockSet } from '../mvcc/cluster-state.js'
+import { checkHistory, downtimeOf, type Epoch, type HistoryPosition, type HistoryVerdict, isKeyClockSet } from '../mvcc/cluster-state.js'
+import { revisionAt } from '../mvcc/revision-ages.js'
+import { REVISION_OF_AGE } from './retention.js'
 import { endsHeavyLeases } from '../mvcc/lease-writes.js'
 import { type KvStateMachineOptions, type LongCommands, maxClusterVersionOf } from './machine-options.js'
 import { StoreReads } from './store-reads.js'
@@ -178,6 +180,13 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   get history(): { compactedRevision: number; cutRevision: number; maxBytes: number } {
     const { compactedRevision, cutRevision, cluster } = this.#store.counters
     return { compactedRevision, cutRevision, maxBytes: cluster.maxHistoryBytes }
+  }
+
+  /** Returns the newest revision that is at least `ageMs` old, or 0. Cluster time stands still between commands, so add the local time. */
+  [REVISION_OF_AGE](ageMs: number): number {
+    const { cluster, revision } = this.#store.counters
+    const nowMs = this.timeMs + downtimeOf(cluster) + (this.#clock?.now() ?? 0) - this.#timeSeenAtMs
+    return revisionAt(cluster.ages ?? [], revision, nowMs - ageMs)
   }
 
   /** Returns why a client's command must not enter the log, or null. A lagging member should catch up before it reports the error. */

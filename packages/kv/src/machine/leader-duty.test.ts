@@ -7,7 +7,7 @@ import { LeaderDuty, type LeaderDutyOptions } from './leader-duty.js'
 
 function member(peers: (number | null)[], options: Partial<LeaderDutyOptions> = {}, maxClusterVersion = 2) {
   const clock = new ManualClock()
-  const machine = new DrivenMachine({ maxClusterVersion, backend: new MemoryBackend({ persistent: true }) })
+  const machine = new DrivenMachine({ clock, maxClusterVersion, backend: new MemoryBackend({ persistent: true }) })
   const logger = { info: vi.fn(), warn: vi.fn() }
   const duty = new LeaderDuty({ clock, machine, logger, random: new SeededRandom(1), peerVersions: () => peers, ...options })
   const replica = { role: 'leader', term: 1, leaderId: 1, propose: vi.fn(async (command: Uint8Array) => machine.run(command)) }

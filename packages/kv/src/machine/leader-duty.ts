@@ -1,10 +1,14 @@
 /** The decisions that a leader makes for the whole cluster and replicates as commands: version, epoch and history retention. */
-import type { Clock, Random, Timer } from '@balsa/raft'
+import { type Clock, messageOf, type Random, type Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { encodeCommand } from '../model/command.js'
-import { DEFAULT_HISTORY_BYTES, MAX_HISTORY_BYTES, MAX_HISTORY_REVISIONS } from '../model/limits.js'
+import { DEFAULT_HISTORY_BYTES, MAX_HISTORY_BYTES } from '../model/limits.js'
 import type { KvStateMachine } from './kv-state-machine.js'
 import type { UpkeepReplica } from './maintenance.js'
+import { compactionPauseMs, dueCompaction, type RetentionSetting } from './retention.js'
+
+/** The key of the method that applies the retention now. It is a symbol so that it stays out of the public API. */
+export const COMPACT: unique symbol = Symbol('compact')
 
 export interface LeaderDutyOptions {
   readonly clock: Clock
@@ -20,6 +24,8 @@ export interface LeaderDutyOptions {
   readonly quotaBytes?: number | undefined
   /** True if the operator has configured a retention, which replaces the default of 15 minutes and 100,000 revisions. */
   readonly hasAutoCompaction?: boolean | undefined
+  /** That retention. If it is absent although `hasAutoCompaction` is true, the caller compacts. */
+  readonly autoCompaction?: RetentionSetting | null | undefined
   readonly logger?: Record<'info' | 'warn', (fields: Record<string, number>, message: string) => void> | undefined
 }
 
@@ -32,7 +38,6 @@ export interface LeaderDutyReplica extends UpkeepReplica {
 const UPGRADE_TICK_MS = 100
 const TICK_MS = 500
 const TIMEOUT_MS = 2000
-const RETENTION_MS = 15 * 60_000
 const MINUTE_MS = 60_000
 
 export const drawEpochId = (random: Random): number => Math.floor(random.next() * 2 ** 26) * 2 ** 26 + Math.floor(random.next() * 2 ** 26)
@@ -52,8 +57,7 @@ export class LeaderDuty {
   #led = { term: 0, version: 1 }
   #firstCommandVersion = 1
   #hasSeenLeader = false
-  /** The store's revision, sampled once a minute, oldest first. Followers sample too, so that retention continues after a leader change. */
-  readonly #samples: { readonly atMs: number; readonly revision: number }[] = []
+  #nextCompactionMs = Number.NEGATIVE_INFINITY
   #loggedVersion: number
   #loggedCut = { atMs: Number.NEGATIVE_INFINITY, revision: 0 }
 
@@ -80,7 +84,7 @@ export class LeaderDuty {
     this.#timer = clock.setTimer(delayMs, () => this.start(replica))
     if (replica.role === 'leader') this.#raiseVersion(replica)
     this.#hasSeenLeader ||= replica.leaderId !== null
-    this.#everyMinute(replica)
+    this[COMPACT](replica)
     this.#log()
   }
 
@@ -116,21 +120,20 @@ export class LeaderDuty {
     replica.propose(this.#epoch(version), { timeoutMs: TIMEOUT_MS }).catch(() => (led.version = before))
   }
 
-  /** Compacts revisions that are both older than 15 minutes and not among the newest 100,000. */
-  #everyMinute(replica: LeaderDutyReplica): void {
-    const { clock, machine, hasAutoCompaction } = this.#options
-    const [samples, nowMs] = [this.#samples, clock.now()]
-    if (hasAutoCompaction === true || nowMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < MINUTE_MS) return
-    samples.push({ atMs: nowMs, revision: machine.revision })
-    const expired = samples.splice(
-      0,
-      samples.findIndex(({ atMs }) => nowMs - atMs < RETENTION_MS),
+  /** Compacts the history that the retention no longer covers. Each tick does so too. */
+  [COMPACT](replica: LeaderDutyReplica): void {
+    const { clock, machine, logger, autoCompaction = null, hasAutoCompaction = false } = this.#options
+    const usesDefault = !hasAutoCompaction && hasRule(machine.clusterVersion, 'historyRetention')
+    if (replica.role !== 'leader' || clock.now() < this.#nextCompactionMs || (autoCompaction === null && !usesDefault)) return
+    const revision = dueCompaction(autoCompaction, machine)
+    if (revision === 0) return
+    this.#nextCompactionMs = clock.now() + compactionPauseMs(autoCompaction)
+    // Log only for a configured retention. After a failure, the next compaction covers the same revisions.
+    const log = autoCompaction === null ? undefined : logger
+    replica.propose(encodeCommand({ type: 'compact', stamp: null, revision, user: '' }), { timeoutMs: TIMEOUT_MS }).then(
+      () => log?.info({ revision }, 'old revisions compacted'),
+      (error: unknown) => log?.warn({ revision }, `automatic compaction failed; retrying later: ${messageOf(error)}`),
     )
-    const revision = Math.min(expired.at(-1)?.revision ?? 0, machine.revision - MAX_HISTORY_REVISIONS)
-    if (replica.role !== 'leader' || !hasRule(machine.clusterVersion, 'historyRetention') || revision <= machine.history.compactedRevision)
-      return
-    // If this fails, the next minute's compaction covers the same revisions.
-    replica.propose(encodeCommand({ type: 'compact', stamp: null, revision, user: '' }), { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
   }
 
   #log(): void {

@@ -1,11 +1,10 @@
-import { type LeaderDuty, refusalError, Upkeep } from '@balsa/kv'
+import { type LeaderDuty, Upkeep } from '@balsa/kv'
 import { type Configuration, isDamage, type MemberId } from '@balsa/raft'
 import { FAIL, LostLogError } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'
 import { errorFields } from '../ports/logger.js'
 import type { ServiceSettings } from '../service-options.js'
 import type { MemberStore, StoreCallOptions } from '../store/member-store.js'
-import { AutoCompaction } from './auto-compaction.js'
 import { type Divergence, DivergenceWatch } from './divergence-watch.js'
 import { refuseOlderMembers } from './version-gate.js'
 
@@ -28,7 +27,7 @@ export function startDuties(settings: ServiceSettings, store: MemberStore, peers
   })
   const comparison = compareHashes(settings, peers)
   const gate = refuseOlderMembers(settings, () => peers.closeLegacyConnections())
-  const duties = [leader, gate, maintenance, comparison, compactAutomatically(settings, store)]
+  const duties = [leader, gate, maintenance, comparison]
   return {
     divergence: () => comparison?.current ?? null,
     compare: () => void comparison?.check(),
@@ -79,20 +78,4 @@ async function verifyData({ machine, replica, logger }: ServiceSettings): Promis
     if (isDamage(error)) replica[FAIL](error)
     else logger.warn(errorFields(error), 'could not verify the data after a divergence')
   }
-}
-
-function compactAutomatically(settings: ServiceSettings, store: MemberStore): AutoCompaction | null {
-  const { autoCompaction: setting, clock, logger, replica } = settings
-  if (setting === null) return null
-  return new AutoCompaction({
-    setting,
-    clock,
-    logger,
-    isLeader: () => replica.role === 'leader',
-    revision: () => store.revision(),
-    compact: async (revision) => {
-      const result = await store.execute({ type: 'compact', stamp: null, revision }, deadline(settings))
-      if (result.type === 'refused') throw refusalError(result.code)
-    },
-  })
 }
