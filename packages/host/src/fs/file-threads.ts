@@ -61,12 +61,15 @@ for (;;) {
     if (request === ${Request.message}) run(receiveMessageOnPort(parentPort).message)
     else if (request === ${Request.fdatasync}) parentPort.postMessage(fs.fdatasyncSync(Atomics.load(cell, 1)) ?? null)
   } catch (error) {
-    parentPort.postMessage({ failure: { message: error.message, code: error.code } })
+    parentPort.postMessage({ failure: { message: error.message, code: error.code, errno: error.errno } })
   }
 }`
 
 type Name = Exclude<keyof FileCalls, 'allowsBlockingSync' | 'open' | 'close'>
-type Response = { readonly result?: unknown; readonly failure?: { readonly message: string; readonly code: unknown } } | null
+type Response = {
+  readonly result?: unknown
+  readonly failure?: { readonly message: string; readonly code: unknown; readonly errno: unknown }
+} | null
 
 interface Job {
   readonly message: readonly [Name, ...unknown[]]

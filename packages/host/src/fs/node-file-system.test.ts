@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
+import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
   asIndex,
@@ -15,7 +15,7 @@ import {
 import { type FileSystemFixture, fileSystemConformance } from '@balsa/raft/conformance'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { crc32 } from '../runtime/crc32.js'
-import { NodeFileSystem } from './node-file-system.js'
+import { fileError, NodeFileSystem } from './node-file-system.js'
 
 const MOUNT = '/bin/mount'
 const UNMOUNT = '/bin/umount'
@@ -83,6 +83,12 @@ describe('NodeFileSystem', () => {
     }
     expect(fill).toThrow(expect.objectContaining({ code: 'DISK_FULL', family: 'fatal' }))
     await handle.close()
+  })
+
+  it.each(['EDQUOT', 'UNKNOWN', 'Unknown system error -122'])('reports a quota as DISK_FULL if Node.js calls it %s', (code) => {
+    const cause = Object.assign(new Error('failed'), { code, errno: -constants.errno.EDQUOT })
+    expect(fileError('write', 'file', cause)).toMatchObject({ code: 'DISK_FULL', message: expect.stringContaining('quota') })
+    expect(fileError('datasync', 'file', cause).code).toBe('IO_ERROR')
   })
 
   it('syncs small writes when blocking fsyncs are allowed', async () => {

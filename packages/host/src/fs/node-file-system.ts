@@ -1,4 +1,5 @@
 import * as fs from 'node:fs'
+import { constants } from 'node:os'
 import { basename, dirname } from 'node:path'
 import { BalsaError, type FileHandle, type FileSystem } from '@balsa/raft'
 import { codeOf, FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock } from '@balsa/raft/internal'
@@ -8,7 +9,10 @@ import { FsyncPolicy } from './fsync-policy.js'
 
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
-const NO_SPACE = new Set(['ENOSPC', 'EDQUOT'])
+const NO_SPACE: Readonly<Record<string, { readonly problem: string; readonly hint: string }>> = {
+  ENOSPC: { problem: 'no space left', hint: 'Free space on this disk, then start the member again.' },
+  EDQUOT: { problem: 'no space left within the disk quota', hint: 'Free space or raise the quota, then start the member again.' },
+}
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, W_OK } = fs.constants
 
 const OPEN_FLAGS = {
@@ -25,6 +29,8 @@ const SYSTEM_CLOCK: RetryClock = {
 
 function systemCode(error: unknown): string {
   const code = codeOf(error)
+  // Node.js has no name for this error. Its code is "UNKNOWN" or "Unknown system error -122", depending on the call.
+  if (code !== undefined && (error as NodeJS.ErrnoException).errno === -constants.errno.EDQUOT) return 'EDQUOT'
   return typeof code === 'string' ? code : 'unknown'
 }
 
@@ -33,17 +39,15 @@ export function fileError(operation: string, path: string, cause: unknown): Bals
   if (isDenial(cause)) return denialError(`${operation} ${path}`, cause)
   const code = systemCode(cause)
   // Never report DISK_FULL for an fsync: callers retry that error, and a failed fsync must never be retried.
-  if (NO_SPACE.has(code) && !operation.includes('sync')) {
-    return new BalsaError('DISK_FULL', `${operation} ${path}: no space left (${code})`, {
-      cause,
-      hint: 'Free space on this disk, then start the member again.',
-    })
-  }
+  const shortage = operation.includes('sync') ? undefined : NO_SPACE[code]
+  if (shortage !== undefined)
+    return new BalsaError('DISK_FULL', `${operation} ${path}: ${shortage.problem} (${code})`, { cause, hint: shortage.hint })
   const hints: Readonly<Record<string, string>> = {
     EROFS: 'The file system is read-only. Check its mount options, and the system log for disk errors.',
     EACCES: 'Check owner and permissions.',
     EBUSY: 'Another program keeps the file open. Exclude the data directory from virus scanners, indexers and backup tools.',
     EPERM: 'Check the permissions, and exclude the data directory from virus scanners, indexers and backup tools.',
+    EDQUOT: 'The disk quota is used up. Free space or raise the quota.',
     EMFILE: 'Raise the limit of open files (ulimit -n).',
     ELOOP: 'Symbolic links are not followed here: give the real path.',
   }

@@ -14,7 +14,7 @@ export const isDiskFull = (error: unknown): error is BalsaError => error instanc
 
 export const diskFullRefusal = (): BalsaError =>
   new BalsaError('NO_SPACE', 'write refused: the disk of the data directory is full, on this member or on one that the quorum needs', {
-    hint: 'Free space on that disk, or delete keys; balsactl doctor names the member. Writes resume automatically.',
+    hint: 'Free space on that disk or raise its quota, or delete keys; balsactl doctor names the member. Writes resume automatically.',
   })
 
 /** The process or the system is out of file descriptors. The failed call has had no effect. */
