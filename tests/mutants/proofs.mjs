@@ -44,8 +44,8 @@ export const CHECKS = {
     'new-identity': ['LH5', 'With `replaceLostDisk`, an empty machine never starts under a former id, or in a new cluster'],
     'living-member-stays': ['LH1', 'A twin replaces no member that is restarting, or that it or any other member reaches'],
     'lost-disk-heals': ['LH6', 'After the faults, new machines have the roles of the lost ones, and no acknowledged write is missing'],
-    'history-kept': ['LS3', 'Neither a passing full disk nor a full minority compacts the history'],
-    'space-suffices': ['LS5', 'Log and history never fill a disk for good'],
+    'history-kept': ['LS3', 'A disk that is full for a moment costs no history'],
+    'space-suffices': ['LS5', 'Log and history never fill a disk for good, not even the smallest'],
     'touched-files': [
       'LF3',
       'No acknowledged write is lost when files in use are removed, replaced or cut, and no member reports that without cause',

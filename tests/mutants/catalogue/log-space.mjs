@@ -19,14 +19,14 @@ export const logSpace = [
   {
     key: 'LS3',
     title: 'one sample of a full disk compacts the history',
-    patches: [['raft/space/space-keeper', 'historyBytes > Math.max(free, lasting)', 'historyBytes > free']],
+    patches: [['raft/space/space-decision', 'Math.max(freeBytes(sample), lastingBytes)', 'freeBytes(sample)']],
     swarm: ['space'],
   },
   {
     key: 'LS4',
-    title: 'a full member that the quorum can do without compacts the history',
-    patches: [['service/background/early-compaction', 'Number(hasRoom.get(id) ?? false)', '0']],
-    swarm: ['space'],
+    title: "a learner's full disk costs the cluster its history",
+    patches: [['service/background/early-compaction', '![...voters, ...votersOutgoing].includes(replica.id)', 'false']],
+    tests: ['packages/service/src/background/early-compaction.test.ts'],
   },
   {
     key: 'LS5',
@@ -39,5 +39,19 @@ export const logSpace = [
     title: 'a rewind overlooks the manifests in the spare files',
     patches: [['engine/maintenance/checkpoints', ', ...found]', ']']],
     swarm: ['rewind'],
+  },
+  {
+    key: 'LS7',
+    title: 'only the leader compacts for its disk, so the voter with the smallest volume fills up',
+    patches: [
+      ['service/background/early-compaction', '![...voters, ...votersOutgoing].includes(replica.id)', "replica.status().role !== 'leader'"],
+    ],
+    swarm: ['space'],
+  },
+  {
+    key: 'LS8',
+    title: 'a restart forgets the age of the revisions',
+    patches: [['kv/mvcc/cluster-state', 'writeAgeSpans(writer, ages)', 'writeAgeSpans(writer, [])']],
+    tests: ['packages/kv/src/machine/retention.test.ts'],
   },
 ]

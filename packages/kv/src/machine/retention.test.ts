@@ -163,7 +163,7 @@ it('keeps the ages of a year in a few hundred spans, and never overstates one', 
   expect(spans.length).toBeLessThan(500)
   for (const ageMs of [10 * SECOND, 15 * MINUTE, DAY, 100 * DAY]) {
     const revision = revisionAt(spans, writtenMs.length - 1, nowMs - ageMs)
-    expect(nowMs - writtenMs[revision]).toBeGreaterThanOrEqual(ageMs)
-    expect(nowMs - writtenMs[revision + 1]).toBeLessThanOrEqual((ageMs * 17) / 16 + SECOND)
+    expect(nowMs - (writtenMs[revision] ?? NaN)).toBeGreaterThanOrEqual(ageMs)
+    expect(nowMs - (writtenMs[revision + 1] ?? NaN)).toBeLessThanOrEqual((ageMs * 17) / 16 + SECOND)
   }
 })

@@ -4,7 +4,8 @@ import { LASTING_MS } from '../ports/passing-errors.js'
 import { ManualClock } from '../testing/memory/manual-clock.js'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { SeededRandom } from '../testing/memory/seeded-random.js'
-import { SpaceKeeper, type SpaceNeed } from './space-keeper.js'
+import type { SpaceNeed } from './space-decision.js'
+import { SpaceKeeper } from './space-keeper.js'
 
 const MIB = 1024
 const [PUT, DELETE, MALFORMED] = [0, 1, 2]
@@ -188,12 +189,10 @@ it('does not count the time for which the process was suspended as a shortage', 
   expect(hasLackedRoom()).toBe(false)
 })
 
-it('takes a disk that is full at the start for a passing fault', async () => {
-  const { clock, keeper, keep, hasLackedRoom } = await member(10)
+it.each(FIGURES)('lacks room at once if the disk is full at the start, with a figure that is %s', async (_, figure) => {
+  const { keeper, keep, hasLackedRoom } = await member(10, figure)
   await keep()
-  expect([keeper.isFull, hasLackedRoom()]).toEqual([true, false])
-  await clock.advanceAsync(LASTING_MS)
-  expect(hasLackedRoom()).toBe(true)
+  expect([keeper.isFull, hasLackedRoom()]).toEqual([true, true])
 })
 
 it('reports that a history too small to end the shortage does not help', async () => {

@@ -1,40 +1,42 @@
 /**
- * Owns a member's disk space: every sample, every threshold, and what a full member still accepts.
+ * Owns a member's disk space: it samples the disk, holds the reserve, and knows what a full member still accepts. space-decision.ts
+ * decides what a sample means.
  *
- *  - Only a failed write makes a disk `full`. The file system's figure may be wrong or missing, so it can only make a disk `low`.
+ *  - Only a failed write makes a disk `full`. The reported free bytes may be wrong or missing, so they can only make a disk `low`.
  *  - On a low disk the log shrinks, and a store holds a reserve file. A write that finds no space releases the reserve. Until the member
  *    has it back, it stays full and accepts only commands that free space.
- *  - What cannot be undone goes by the lasting free space. The member's own growth lowers that at once, and anything else after LASTING_MS.
- *    A lasting shortage that returns within LASTING_MS has not ended.
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError, invariant } from '../base/errors.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import { LASTING_MS } from '../ports/passing-errors.js'
 import type { StateMachine } from '../ports/state-machine.js'
 import { type ReservePorts, resizeReserve } from './disk-reserve.js'
 import { DiskSpace, isDiskFull } from './disk-space.js'
+import {
+  credible,
+  decideSpace,
+  isAmple,
+  MIB,
+  NO_MEMORY,
+  pollDelayMs,
+  type ReportedBytes,
+  RESERVE_MARGIN,
+  reserveBytes,
+  type SpaceNeed,
+  type SpaceSample,
+  upperBound,
+  wantsReserve,
+} from './space-decision.js'
 
 /** The option that gives a log and a replica their keeper. It is a symbol so that it stays out of the public API. */
 export const LOG_SPACE: unique symbol = Symbol('log space')
 
-/** The thresholds, in MiB. */
-const MIB = {
-  /** A disk is low with less than this free, plus a sixteenth of the store's size. */
-  ample: 1024,
-  /** The lowest log size limit, a store's segment size on a low disk, and the least that is worth freeing. */
-  least: 4,
-  /** A store of this size always holds a reserve. The figure may be too high, or miss a per-user quota. */
-  largeStore: 16,
-  /** The assumed fastest fill rate. The poll interval is the time that the free space would last at this rate. */
-  filledPerMs: 2,
-}
 /** The log may use 1/4 of the free space. It needs the margin because it grows during a snapshot, and is freed only in whole segments. */
 const LOG_SHARE = 1 / 4
-/** The free space that the reserve needs, as a multiple of its size. With less, the next write would release it again. */
-const RESERVE_MARGIN = 1.25
-const POLL_MS = { min: 50, unknown: 200, max: 1000 }
 /** The time that blocked writes need to notice free space. */
 const RELEASE_MS = 1000
+
+export type { SpaceNeed }
 
 export interface SpacePorts extends ReservePorts {
   /** Returns a directory's free disk space, or null if it is unknown. Without it, the member only waits when its disk is full. */
@@ -54,15 +56,6 @@ export interface SpaceUser {
   onSample(need: SpaceNeed): void
 }
 
-export interface SpaceNeed {
-  /** More garbage than this should be removed. */
-  readonly garbageBytes: number
-  /** Whether the history exceeds the free space, for a lasting cause. */
-  readonly lacksRoom: boolean
-  /** Whether giving up history would help. */
-  readonly helps: boolean
-}
-
 export class SpaceKeeper extends DiskSpace {
   readonly clock: Clock
   /** Whether a snapshot or spare segment that does not fit is deleted. A state in memory has no reserve, and needs that space to shrink. */
@@ -76,13 +69,8 @@ export class SpaceKeeper extends DiskSpace {
   #timer: Timer | null = null
   #storeBytes = 0
   #unpolledBytes = 0
-  #log: { readonly figure: number | null; appliedBytes: number } = { figure: null, appliedBytes: 0 }
-  /** The free space plus the member's own bytes, at each recent sample. */
-  #rooms: { atMs: number; readonly bytes: number }[] = []
-  /** When the member last ran out of space for a lasting cause. */
-  #lackedAtMs = -Infinity
-  /** Whether the member is full because of a volume that holds no history. */
-  #isOtherVolume = false
+  #log: { readonly free: ReportedBytes; appliedBytes: number } = { free: 'unknown', appliedBytes: 0 }
+  #memory = NO_MEMORY
   /** `releasedAtMs`: when it last gave space back, which it also does if it fails to grow. */
   readonly #reserve = { bytes: 0, releasedAtMs: -Infinity }
   #reserving: Promise<unknown> | null = null
@@ -133,47 +121,44 @@ export class SpaceKeeper extends DiskSpace {
 
   /** Whether the log's volume is neither low nor full. */
   get isLogAmple(): boolean {
-    return !this.isFull && this.#isAmple(this.#sample(this.#ports?.storage?.walDirectory))
+    return !this.isFull && isAmple(this.#reported(this.#ports?.storage?.walDirectory), this.#store)
   }
-
-  readonly #isAmple = (figure: number | null): boolean => (figure ?? 0) >= MIB.ample * this.mibBytes + this.#storeBytes / 16
 
   /** How much log fits beside a second snapshot of `snapshotBytes`. It samples when the calls' `appliedBytes` add up to a MiB. */
   logLimit(snapshotBytes: number, appliedBytes = Infinity): number {
     this.#log.appliedBytes += appliedBytes
-    // Poll by bytes too. With too high a figure, the disk could fill before the next poll has taken a reserve.
+    // Poll by bytes too. With too high a report, the disk could fill before the next poll has taken a reserve.
     if (this.#user !== null && this.#unpolledBytes < this.leastBytes && (this.#unpolledBytes += appliedBytes) >= this.leastBytes)
       this.#pollIn(0, this.#user)
-    if (this.#log.appliedBytes >= this.mibBytes) this.#log = { figure: this.#sample(this.#ports?.storage?.walDirectory), appliedBytes: 0 }
-    const free = this.isFull ? 0 : (this.#log.figure ?? Infinity)
+    if (this.#log.appliedBytes >= this.mibBytes) this.#log = { free: this.#reported(this.#ports?.storage?.walDirectory), appliedBytes: 0 }
+    const free = this.isFull ? 0 : upperBound(this.#log.free)
     return Math.max(this.leastBytes, LOG_SHARE * (free - snapshotBytes))
   }
 
   /** The space in `directory` for work that frees space only at its end. Null if unknown. */
   workingBytes(directory: string): number | null {
-    const figure = this.#sample(directory)
-    // A figure of 0 says nothing: root can write beyond it.
-    return this.isFull ? Math.min(figure || Infinity, RESERVE_MARGIN * this.#reserveBytes) : figure || null
+    const free = credible(this.#reported(directory))
+    if (this.isFull) return Math.min(upperBound(free), RESERVE_MARGIN * reserveBytes(this.#store))
+    return free === 'unknown' ? null : free
   }
 
-  #sample(directory = this.#ports?.directory ?? ''): number | null {
-    return this.#ports?.freeBytes?.(directory) ?? null
+  #reported(directory = this.#ports?.directory ?? ''): ReportedBytes {
+    return this.#ports?.freeBytes?.(directory) ?? 'unknown'
   }
 
-  /** Enough for a log segment, pending changes and the live part of a data file, but less for a small store. */
-  get #reserveBytes(): number {
-    const [mib, store] = [this.mibBytes, this.#storeBytes]
-    return Math.ceil(Math.max(mib, Math.min(store / 2, 24 * mib + store / 8, 96 * mib)))
+  get #store(): Pick<SpaceSample, 'fileBytes' | 'mibBytes'> {
+    return { fileBytes: this.#storeBytes, mibBytes: this.mibBytes }
   }
 
   /** Samples the disk and holds a reserve for a store, until `release`. */
   keep(user: SpaceUser): void {
-    const { fileBytes, logBytes, historyBytes } = user.sizes()
+    const isStart = this.#memory === NO_MEMORY
     this.#user = user
-    this.#storeBytes = fileBytes
-    // Assume that there was room until now, because a member may start during a passing fault.
-    this.#rooms = [{ atMs: this.clock.now(), bytes: fileBytes + logBytes + this.#reserveBytes + 2 * historyBytes }]
     this.#poll(user)
+    // If not even the reserve fits, the disk was full from the start, whatever the first reports promised. They miss a quota, for example.
+    void this.#reserving?.then(() => {
+      if (isStart && this.isFull) this.#memory = NO_MEMORY
+    })
   }
 
   /** Ends `keep`, and releases the reserve because the final checkpoint may need the space. */
@@ -190,53 +175,29 @@ export class SpaceKeeper extends DiskSpace {
   }
 
   #poll(user: SpaceUser): void {
-    // The reserve is in the data directory. The state, and so the history, may be on a volume of its own.
-    const reserveFigure = this.#sample()
-    const figure = this.#sample(this.#ports?.repair?.stateDirectory)
-    const { fileBytes, logBytes, historyBytes } = user.sizes()
-    const lower = Math.min(figure ?? 0, reserveFigure ?? 0)
-    const delayMs = this.isFull ? 0 : lower ? lower / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
-    this.#pollIn(Math.max(POLL_MS.min, Math.min(POLL_MS.max, delayMs)), user)
+    const sample = this.#sampleOf(user)
+    this.#pollIn(pollDelayMs(sample), user)
     this.#unpolledBytes = 0
-    this.#storeBytes = fileBytes
-    const isAmple = !this.isFull && this.#isAmple(figure)
-    if (this.isFull || !this.#isAmple(lower) || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(reserveFigure)
-    const free = this.isFull ? 0 : figure || Infinity
-    // When the figure falls to 0, a write is about to fail. If none has after a while, the figure is wrong.
-    const isUndecided = figure === 0 && !this.isFull && this.clock.now() - (this.#rooms.at(-1)?.atMs ?? 0) < 2 * POLL_MS.max
-    const lasting = isUndecided ? Infinity : this.#lastingBytes(free, fileBytes + logBytes)
-    // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
-    const missing = this.isFull ? Math.min(lower, RESERVE_MARGIN * this.#reserveBytes - lower) : 0
-    const other = this.isFull ? Math.min(reserveFigure ?? Infinity, this.#sample(this.#ports?.storage?.walDirectory) ?? Infinity) : Infinity
-    const hasRoom = this.#isAmple(figure) || (figure ?? 0) > RESERVE_MARGIN * this.#reserveBytes + historyBytes
-    this.#isOtherVolume = this.isFull && hasRoom && (this.#isOtherVolume || other < RESERVE_MARGIN * this.#reserveBytes)
-    const hasReturned = this.isFull && this.clock.now() - this.#lackedAtMs < LASTING_MS
-    const lacksRoom = hasReturned || (!isAmple && historyBytes > Math.max(free, lasting))
-    if (lacksRoom && this.isFull) this.#lackedAtMs = this.clock.now()
-    user.onSample({
-      garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes),
-      lacksRoom,
-      helps: !this.isStuck && !this.#isOtherVolume && historyBytes > Math.max(missing, this.leastBytes),
-    })
+    this.#storeBytes = sample.fileBytes
+    if (wantsReserve(sample)) this.#keepReserve(sample.free.data)
+    const { need, memory } = decideSpace(this.#memory, sample)
+    this.#memory = memory
+    user.onSample(need)
   }
 
-  /** Records a sample, and returns the free space that the member would have with the most room of the last LASTING_MS. */
-  #lastingBytes(free: number, ownBytes: number): number {
-    const nowMs = this.clock.now()
-    const bytes = free + ownBytes + this.#reserve.bytes
-    // A sample holds until the next one, or a suspended process would decide from a single sample.
-    const previous = this.#rooms.at(-1)
-    if (previous !== undefined) previous.atMs = nowMs
-    this.#rooms = [...this.#rooms.filter((room) => room.bytes > bytes && nowMs - room.atMs < LASTING_MS), { atMs: nowMs, bytes }]
-    return (this.#rooms[0]?.bytes ?? bytes) - ownBytes - this.#reserveBytes
+  #sampleOf(user: SpaceUser): SpaceSample {
+    const { repair, storage } = this.#ports ?? {}
+    const free = { data: this.#reported(), state: this.#reported(repair?.stateDirectory), log: this.#reported(storage?.walDirectory) }
+    const disk = this.isStuck ? 'stuck' : this.isFull ? 'full' : 'writable'
+    return { ...user.sizes(), atMs: this.clock.now(), disk, free, heldBytes: this.#reserve.bytes, mibBytes: this.mibBytes }
   }
 
-  #keepReserve(figure: number | null): void {
+  #keepReserve(free: ReportedBytes): void {
     const { bytes, releasedAtMs } = this.#reserve
-    const [wanted, sinceMs] = [this.#reserveBytes, this.clock.now() - releasedAtMs]
+    const [wanted, sinceMs] = [reserveBytes(this.#store), this.clock.now() - releasedAtMs]
     if (this.#reserving !== null) return
-    // Without any reserve, try now and then even against the figure, because only a write can tell.
-    const mayFit = (figure || Infinity) >= RESERVE_MARGIN * wanted - bytes || (bytes === 0 && sinceMs >= LASTING_MS)
+    // Without any reserve, try now and then even against the report, because only a write can tell.
+    const mayFit = upperBound(credible(free)) >= RESERVE_MARGIN * wanted - bytes || (bytes === 0 && sinceMs >= LASTING_MS)
     if (this.isBlocked) {
       if (bytes > 0) this.#reserving = this.#resize(0, true)
     } else if (bytes < 0.75 * wanted && mayFit && sinceMs >= RELEASE_MS) this.#reserving = this.#resize(wanted)
@@ -245,13 +206,16 @@ export class SpaceKeeper extends DiskSpace {
   /** `isSpent`: a blocked write needs the space. Never rejects, because a failure to write the reserve must not stop the member. */
   async #resize(bytes: number, isSpent = false): Promise<void> {
     const reserve = this.#reserve
+    invariant(!isSpent || (bytes === 0 && reserve.bytes > 0), 'only a reserve that is held is spent, and all of it')
     if (isSpent) this.setShortage('reserve', reserveMissing())
     const error = await (this.#ports && resizeReserve(this.#ports, bytes, () => this.#user === null).catch((cause: unknown) => cause))
     if (!error || bytes === 0) reserve.bytes = bytes
     if (error || isSpent) reserve.releasedAtMs = this.clock.now()
-    this.setShortage('reserve', reserve.bytes === 0 && (isSpent || isDiskFull(error)) ? reserveMissing() : null)
+    this.setShortage('reserve', reserve.bytes === 0 && (isSpent || isDiskFull(error)) ? reserveMissing(error) : null)
     this.#reserving = null
   }
 }
 
-const reserveMissing = (): BalsaError => new BalsaError('DISK_FULL', 'the remaining space is kept for deleting and compacting')
+/** `cause` is the failure to write the reserve, which may name a quota. */
+const reserveMissing = (cause?: unknown): BalsaError =>
+  new BalsaError('DISK_FULL', `the remaining space is kept for deleting and compacting${isDiskFull(cause) ? `: ${cause.message}` : ''}`)

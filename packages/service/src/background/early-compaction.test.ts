@@ -39,19 +39,19 @@ async function cluster(...freeMib: number[]) {
   const handlers = new Map<number, PeerCallHandler>()
   const failures = new Map<number, 'UNAVAILABLE' | 'UNSUPPORTED'>()
   const historyMib = () => Math.round(machine.query({ type: 'stats' }).historyBytes / MIB)
-  const start = async (free: number, at: number) => {
+  const start = async (initialMib: number, at: number) => {
     const [id, space, fileSystem, warn] = [asMemberId(at + 1), new SpaceKeeper(clock, () => undefined), new MemoryFileSystem(), vi.fn()]
-    const freeBytes = () => (free + 24 - historyMib()) * MIB
+    const freeBytes = () => ((freeMib[at] ?? initialMib) + 24 - historyMib()) * MIB
     await fileSystem.makeDirectory('data')
     await space.open({ fileSystem, directory: 'data', random: new SeededRandom(1), mibBytes: MIB, freeBytes })
     const replica: EarlyCompactionOptions['replica'] = {
       id,
       status: () => ({ configuration, logBytes: 0 }) as ReplicaStatus,
-      handlePeerCalls: (_, handler) => {
+      handlePeerCalls: (_method, handler) => {
         handlers.set(id, handler)
         return { [Symbol.dispose]: () => undefined }
       },
-      callPeer: async (to, _, request) => {
+      callPeer: async (to, _method, request) => {
         const handler = failures.has(to) ? undefined : handlers.get(to)
         if (handler === undefined) throw new BalsaError(failures.get(to) ?? 'UNAVAILABLE', 'no response')
         return handler(request, id)
@@ -61,13 +61,21 @@ async function cluster(...freeMib: number[]) {
   }
   const members = await Promise.all(freeMib.map(start))
   const logged = () => members.map(({ warn }) => warn.mock.calls.filter(([, message]) => message === COMPACTED_EARLY).length)
-  return { members, failures, historyMib, logged, pass: (periods: number) => clock.advanceAsync(periods * LASTING_MS) }
+  return {
+    members,
+    configuration,
+    free: freeMib,
+    failures,
+    historyMib,
+    logged,
+    pass: (periods: number) => clock.advanceAsync(periods * LASTING_MS),
+  }
 }
 
 it.each([
   [[40], 24],
   [[8], 13],
-  [[8, 5000, 5000], 24],
+  [[8, 5000, 5000], 13],
   [[8, 8, 5000], 13],
   [[8, 5000], 13],
 ])('with %j MiB free, keeps %i of 24 MiB of history, and every member logs a loss', async (free, kept) => {
@@ -77,24 +85,26 @@ it.each([
   expect(logged()).toEqual(free.map(() => Number(kept < 24)))
 })
 
-it('compacts for one member only when another stays away, and tells that one when it returns', async () => {
-  const { pass, historyMib, logged, failures } = await cluster(8, 5000, 5000)
-  await pass(2)
-  failures.set(3, 'UNAVAILABLE')
+it('compacts although the peers cannot be told', async () => {
+  const { pass, historyMib, logged, failures, free } = await cluster(5000, 5000, 5000)
+  failures.set(2, 'UNSUPPORTED').set(3, 'UNAVAILABLE')
+  free[0] = 8
   await pass(0.9)
   expect(historyMib()).toBe(24)
   await pass(0.2)
-  expect([historyMib(), logged()]).toEqual([13, [1, 1, 0]])
-  failures.clear()
-  await pass(3)
-  expect(logged()).toEqual([1, 1, 1])
+  expect([historyMib(), logged()]).toEqual([13, [1, 0, 0]])
 })
 
-it('counts members of an earlier release as having room', async () => {
-  const { pass, historyMib, failures } = await cluster(8, 5000, 5000)
-  failures.set(2, 'UNSUPPORTED').set(3, 'UNSUPPORTED')
+it('gives up no history for a learner, until it is promoted', async () => {
+  const { pass, historyMib, free, configuration } = await cluster(5000, 5000)
+  const { voters } = configuration
+  Object.assign(configuration, { voters: voters.slice(0, 1), learners: voters.slice(1) })
+  free[1] = 8
   await pass(3)
   expect(historyMib()).toBe(24)
+  Object.assign(configuration, { voters, learners: [] })
+  await pass(0.2)
+  expect(historyMib()).toBe(13)
 })
 
 it('lets a full member accept only commands that add no data', async () => {

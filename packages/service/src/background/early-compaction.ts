@@ -1,13 +1,15 @@
 /**
  * Frees a store's disk space when the `SpaceKeeper` reports a need. Defragmenting loses nothing. A compaction halves the history on every
- * member, so a member that lacks room first asks the others, and does nothing if those with room form a quorum.
+ * member, so only a voter asks for one: the cluster can do without a learner. The voter then tells the others, so that they log it too.
  *
  *     peer call "space"   request: varint revision that the caller has compacted early, or 0    response: u8 whether the callee has room
+ *
+ * Only members of release 0.5.0 send 0 and read the response.
  */
 import { decodeCommand, type KvStateMachine } from '@balsa/kv'
 import { addsData } from '@balsa/kv/internal'
-import { BalsaError, ByteReader, ByteWriter, type Clock, formatId, type MemberId, type Replica } from '@balsa/raft'
-import { LASTING_MS, quorumValue, type SpaceKeeper, type SpaceNeed, type SpaceUser } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, type Clock, formatId, type MemberId, type Replica } from '@balsa/raft'
+import type { SpaceKeeper, SpaceNeed, SpaceUser } from '@balsa/raft/internal'
 import type { Logger } from '../ports/logger.js'
 
 export interface EarlyCompactionOptions {
@@ -28,11 +30,7 @@ export const COMPACTED_EARLY = 'the disk is nearly full: compacted the history e
 export class EarlyCompaction implements SpaceUser {
   readonly #options: EarlyCompactionOptions
   /** When each kind of work may start again. Infinity while it runs. */
-  readonly #nextMs = { defragment: -Infinity, compact: -Infinity, tell: -Infinity }
-  /** For each peer that has not responded while this member lacks room: since when. */
-  readonly #silentSinceMs = new Map<MemberId, number>()
-  /** For each peer that has not heard of this member's last compaction: its revision. */
-  readonly #untold = new Map<MemberId, number>()
+  readonly #nextMs = { defragment: -Infinity, compact: -Infinity }
   #sizes = { fileBytes: 0, logBytes: 0, historyBytes: 0 }
   #lacksRoom = false
   #loggedAtMs = -Infinity
@@ -75,14 +73,12 @@ export class EarlyCompaction implements SpaceUser {
     // A full member first sees what the defragmentation frees. Its history does not grow meanwhile.
     const waits = this.#options.space.isFull && this.#nextMs.defragment === Infinity
     this.#lacksRoom = lacksRoom
-    if (!lacksRoom) this.#silentSinceMs.clear()
     if (garbageBytes < Infinity) this.#start('defragment', () => this.#defragment(garbageBytes))
     if (lacksRoom && helps && !waits) this.#start('compact', () => this.#compact())
-    if (this.#untold.size > 0) this.#start('tell', () => this.#askPeers().then(() => PAUSE_MS))
   }
 
   /** `work` resolves to the pause before its next run. */
-  #start(kind: 'defragment' | 'compact' | 'tell', work: () => Promise<number>): void {
+  #start(kind: 'defragment' | 'compact', work: () => Promise<number>): void {
     const { clock } = this.#options
     if (clock.now() < this.#nextMs[kind]) return
     this.#nextMs[kind] = Infinity
@@ -107,41 +103,21 @@ export class EarlyCompaction implements SpaceUser {
     const { revision, compactedRevision } = machine.query({ type: 'stats' })
     // Wait while an earlier compaction is still deleting blocks, because the history's size still includes them.
     if (compactedRevision >= revision || machine.advanceAtMs === 0) return 0
-    const hasRoom = await this.#askPeers()
-    if (quorumValue(replica.status().configuration, (id) => Number(hasRoom.get(id) ?? false)) > 0) return PAUSE_MS / 8
-    if (!this.#lacksRoom || this.#stopping !== null || machine.history.compactedRevision > compactedRevision) return 0
+    const { voters, votersOutgoing, members } = replica.status().configuration
+    if (![...voters, ...votersOutgoing].includes(replica.id)) return PAUSE_MS
     const target = compactedRevision + Math.ceil((revision - compactedRevision) / 2)
     await compact(target)
+    if (machine.history.compactedRevision < target) return PAUSE_MS
     this.#log(target, replica.id)
-    for (const id of hasRoom.keys()) this.#untold.set(id, target)
+    for (const { id } of members) if (id !== replica.id) this.#tell(id, target)
     return space.isFull ? PAUSE_MS : 0
   }
 
-  /** Tells each peer of the last compaction, and returns whether it has room. */
-  async #askPeers(): Promise<Map<MemberId, boolean>> {
-    const { replica } = this.#options
-    const peers = replica.status().configuration.members.flatMap(({ id }) => (id === replica.id ? [] : id))
-    for (const id of this.#untold.keys()) if (!peers.includes(id)) this.#untold.delete(id)
-    return new Map(await Promise.all(peers.map(async (id) => [id, await this.#ask(id)] as const)))
-  }
-
-  async #ask(id: MemberId): Promise<boolean> {
-    const { replica, clock } = this.#options
-    const [request, told] = [new ByteWriter(), this.#untold.get(id)]
-    request.varint(told ?? 0)
-    try {
-      const [hasRoom] = await replica.callPeer(id, METHOD, request.view(), { timeoutMs: PAUSE_MS })
-      if (this.#untold.get(id) === told) this.#untold.delete(id)
-      this.#silentSinceMs.delete(id)
-      return hasRoom === 1
-    } catch (error) {
-      // An earlier release does not know the call, and looks after its own disk.
-      if (error instanceof BalsaError && error.code === 'UNSUPPORTED') return true
-      // The peer's absence must last too, because it may only be restarting.
-      const sinceMs = this.#silentSinceMs.get(id) ?? clock.now()
-      this.#silentSinceMs.set(id, sinceMs)
-      return clock.now() - sinceMs < LASTING_MS
-    }
+  #tell(id: MemberId, compactedRevision: number): void {
+    const request = new ByteWriter()
+    request.varint(compactedRevision)
+    // A member that is down, or of an earlier release, misses only the warning.
+    this.#options.replica.callPeer(id, METHOD, request.view(), { timeoutMs: PAUSE_MS }).catch(() => undefined)
   }
 
   #log(compactedRevision: number, member: MemberId): void {

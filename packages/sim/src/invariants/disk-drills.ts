@@ -34,7 +34,7 @@ function drillOf(world: World, members: KvMembers) {
   return { leader, attempt, commits, recovers: () => holdsWithin(world, RECOVERY_MS, isHealthy) }
 }
 
-/** Fills disks for a moment or for long, and then writes more than they hold. */
+/** Fills disks for a moment or for long, and then writes more than the smallest one holds. */
 export async function checkSpace(world: World, members: KvMembers, random: SeededRandom): Promise<void> {
   const { leader, attempt, commits, recovers } = drillOf(world, members)
   const overwrite = put('space', SMALL_MIB)
@@ -49,8 +49,7 @@ export async function checkSpace(world: World, members: KvMembers, random: Seede
     await world.run(Math.max(world.nowMs, untilMs))
     victims.forEach(makeRoom)
     if (!(await recovers()) || !(await commits(overwrite))) violate(world, 'space-suffices', `no recovery after ${what}`)
-    const mayCompact = forMs >= LASTING_MS && 2 * victims.length > world.members.length
-    if (compacted() > before && !mayCompact) violate(world, 'history-kept', `the history was compacted because ${what}`)
+    if (compacted() > before && forMs < LASTING_MS) violate(world, 'history-kept', `the history was compacted because ${what}`)
   }
   await recovers()
   for (let count = 0; count < 30; count++) await commits(overwrite)
@@ -59,12 +58,14 @@ export async function checkSpace(world: World, members: KvMembers, random: Seede
   const some = (): SimMember[] => random.shuffle([...world.members]).slice(0, random.pick([1, 3]))
   await fill(some(), 1000 + random.int(15_000))
   await fill(some(), LASTING_MS + 10_000)
+  for (const { disk } of random.shuffle([...world.members]).slice(random.pick([1, 3]))) disk.capacityBytes += 8 * DISK_MIB * SMALL_MIB
   for (let count = 0; count < 1.25 * DISK_MIB; count++) {
     // A state in memory is never compacted early.
     if (world.options.durableState !== true && count % 10 === 0)
       await attempt({ type: 'compact', stamp: null, revision: leader()?.machine.revision ?? 1 })
     if (!(await commits(overwrite))) violate(world, 'space-suffices', `overwriting one key has filled a disk: ${describeMembers(world)}`)
   }
+  if (!(await recovers())) violate(world, 'space-suffices', `overwriting one key has filled the smallest disk: ${describeMembers(world)}`)
 }
 
 /** Removes the manifest of a single node, or puts an older one in its place. The node must return with every acknowledged write. */
