@@ -36,6 +36,18 @@ export const reads = [
     tests: ['packages/raft/src/repair/fence.test.ts'],
   },
   {
+    key: 'E1d',
+    title: 'in a joint configuration, a majority of only the new voters confirms a read',
+    patches: [
+      [
+        'raft/core/lease',
+        'return quorumValue(state.configuration, (id) => (id === state.id ? own',
+        'return quorumValue({ ...state.configuration, votersOutgoing: [] }, (id) => (id === state.id ? own',
+      ],
+    ],
+    tests: ['packages/raft/src/core/joint-reads.test.ts'],
+  },
+  {
     key: 'E2',
     title: 'a leader serves ReadIndex before it has committed an entry in its term',
     patches: [['raft/core/read-index', 'if (state.log.termAt(state.commitIndex) !== state.term)\n        return;', '']],
@@ -57,9 +69,9 @@ export const reads = [
   {
     key: 'E3b',
     title: 'a follower’s ReadIndex request keeps its number when it is asked again, also after a restart',
-    patches: [['raft/core/reads', 'request: ++this.#requestNumber,', 'request: 7,']],
+    patches: [['raft/core/reads', 'request: ++this.#requestNumber,', 'request: (this.#requestNumber = 7),']],
     swarm: ['deposed', 'churn', 'elections', 'network', 'default'],
-    tests: ['packages/raft/src/core/reads.test.ts'],
+    tests: ['packages/raft/src/core/follower-reads.test.ts'],
   },
   {
     key: 'E4',

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { asMemberId, asTerm, type Configuration } from '../base/types.js'
 import { ackFrom, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
-import { configurationOf } from '../testing/core/test-cluster.test-support.js'
+import { configurationOf, TestCluster } from '../testing/core/test-cluster.test-support.js'
 import type { Message } from './messages.js'
 
 /** Returns a leader whose first entry is committed, and acknowledged by every peer. */
@@ -18,6 +18,23 @@ function ask(node: IsolatedCore, from: number, term = 1) {
   node.receive({ type: 'readIndexRequest', from: asMemberId(from), to: asMemberId(1), term: asTerm(term), request: 7 })
   return node.outbox()
 }
+
+it("a duplicate of an earlier ReadIndex response does not give a follower's next read an old index", () => {
+  const cluster = new TestCluster(3)
+  cluster.elect(1)
+  const responses: Message[] = []
+  cluster.step(2, { type: 'read', ref: 1 })
+  cluster.settle((message) => message.type !== 'readIndexResponse' || responses.push(message) > 0)
+  cluster.propose(1, 'newer')
+  cluster.settle()
+  cluster.step(2, { type: 'read', ref: 2 })
+  cluster.queue.unshift(...responses)
+  cluster.settle()
+  expect(cluster.member(2).reads).toEqual([
+    { ref: 1, index: 1 },
+    { ref: 2, index: 2 },
+  ])
+})
 
 describe('a ReadIndex request', () => {
   it('a ReadIndex request needs no heartbeat round if its sender and the leader form a quorum', () => {
