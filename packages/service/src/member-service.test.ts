@@ -1,3 +1,4 @@
+import type { TransportHandlers } from '@balsa/raft'
 import { keyFromString, ROOT } from '@balsa/kv'
 import { expect, it } from 'vitest'
 import { memberOf } from 'virtual-cluster'
@@ -19,6 +20,34 @@ it('accepts writes and admin calls on every member without using client ports, a
     const answer = await cluster.run(service.admin({ type: 'members' }, cluster.deadline))
     expect(answer).toMatchObject({ view: { leaderId: cluster.withRole('leader').replica.id } })
   }
+})
+
+it.each(['leader', 'follower'] as const)('with a witness, commits within an election timeout after the %s has stopped', async (role) => {
+  const cluster = new ServiceCluster()
+  // The in-memory network has no connections, so the test reports that they close.
+  const handlers: TransportHandlers[] = []
+  const connect = cluster.network.transport.bind(cluster.network)
+  cluster.network.transport = (id) => {
+    const transport = connect(id)
+    const start = transport.start.bind(transport)
+    return Object.assign(transport, { start: (given: TransportHandlers) => start((handlers[id] = given)) })
+  }
+  for (const id of [1, 2]) await cluster.open(id, [1, 2])
+  await cluster.open(3, [])
+  await cluster.run(Promise.all(cluster.members.slice(0, 2).map(({ service }) => service.whenReady())))
+  await cluster.run(
+    cluster.withRole('leader').replica.changeMembership([{ type: 'add', member: memberOf(3), promote: true, witness: true }]),
+  )
+  await cluster.clock.advanceAsync(2000)
+  const crashed = cluster.withRole(role)
+  const survivor = cluster.members.find((member) => member !== crashed && member.replica.id !== 3)
+  const startMs = cluster.clock.now()
+  void crashed.replica.close({ timeoutMs: 0 })
+  await cluster.clock.advanceAsync(5)
+  for (const { replica } of cluster.members) handlers[replica.id]?.onPeerState?.(crashed.replica.id, false)
+  await cluster.until(() => survivor?.replica.role === 'leader')
+  await cluster.run(Promise.resolve(survivor?.service.store.execute(PUT, cluster.deadline)))
+  expect(cluster.clock.now() - startMs).toBeLessThan(role === 'leader' ? 200 : 50)
 })
 
 it('serves the native protocol, and leaves no timer behind', async () => {

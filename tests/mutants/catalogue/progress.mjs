@@ -70,4 +70,10 @@ export const progress = [
     patches: [['service/flow/watch-stream', 'this.#partlySent = more ? watch : null;', '']],
     swarm: ['store'],
   },
+  {
+    key: 'P11',
+    title: 'a witness waits an election timeout for a voter whose connections have closed',
+    patches: [['raft/core/witness', '!state.lostPeers.has(peer.id) &&', '']],
+    tests: ['packages/raft/src/core/paper-witness.test.ts'],
+  },
 ]

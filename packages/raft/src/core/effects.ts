@@ -24,6 +24,8 @@ export type Input =
   | { readonly type: 'propose'; readonly proposals: readonly Proposal[] }
   /** All connections to this peer have closed. That suggests, but does not prove, that it has crashed. */
   | { readonly type: 'peerLost'; readonly peer: MemberId }
+  /** A connection to this peer has opened. */
+  | { readonly type: 'peerFound'; readonly peer: MemberId }
   /** A peer in `senderTerm` knows that this entry is committed, and needs this member to apply it (repair/fetch.ts). */
   | { readonly type: 'commitHint'; readonly index: LogIndex; readonly term: Term; readonly senderTerm: Term }
   /** Requests a read index: once it is applied, a local read is linearizable. */

@@ -50,6 +50,9 @@ function change(node: IsolatedCore, changes: readonly MembershipChange[], force 
   return outcomes
 }
 
+const hasSentEntries = ({ sent }: IsolatedCore, to: number): boolean =>
+  sent.some((message) => message.type === 'appendEntries' && message.to === to && message.entries.length > 0)
+
 const add = (id: number): MembershipChange => ({ type: 'add', member: memberOf(id), promote: true, witness: false })
 
 describe('a leader with a witness', () => {
@@ -81,6 +84,35 @@ describe('a leader with a witness', () => {
     expect(pass(200)).toBe(false)
     if (other === 'acknowledges') node.receive(ackFrom(3, 1, 2))
     expect(pass(other === 'acknowledges' ? 0 : 100)).toBe(true)
+  })
+
+  it('a leader does not withhold an entry from a witness for a voter whose connections have closed', () => {
+    const node = settled(withWitness(3))
+    node.propose('a')
+    node.tick(5)
+    expect(hasSentEntries(node, 3)).toBe(false)
+    node.step({ type: 'peerLost', peer: asMemberId(2) })
+    node.tick(5)
+    expect(hasSentEntries(node, 3)).toBe(true)
+    // Once the voter responds again, the witness waits for it again.
+    for (const id of [2, 3]) node.receive(ackFrom(id, 1, 2))
+    node.outbox()
+    node.propose('b')
+    node.tick(5)
+    expect(hasSentEntries(node, 3)).toBe(false)
+  })
+
+  it.each([
+    ['has lost the former leader', ['peerLost'], true],
+    ['has lost it and found it again', ['peerLost', 'peerFound'], false],
+  ] as const)('a new leader that %s sends the witness an entry at once: %j, %s', (_, inputs, isSent) => {
+    const node = new IsolatedCore({ ...plain, configuration: withWitness(3) })
+    for (const type of inputs) node.step({ type, peer: asMemberId(2) })
+    node.lead()
+    node.receive(ackFrom(3, 1, 1))
+    node.propose('a')
+    node.tick(5)
+    expect(hasSentEntries(node, 3)).toBe(isSent)
   })
 
   it.each([4, 5])('a leader of %i voters withholds an entry from a witness until the witness would complete its quorum', (size) => {

@@ -30,6 +30,7 @@ export function recordResponse(state: CoreState, progress: Progress): void {
   if (sending !== null && isLongGone(state, progress)) sending.beganMs += state.nowMs - Math.max(lastContactMs, sending.beganMs)
   state.leadership?.timeout.recordGap(state.nowMs - lastContactMs, state.nowMs)
   progress.lastContactMs = state.nowMs
+  if (state.lostPeers.size > 0) state.lostPeers.delete(progress.id)
   progress.retry.count = 0
   const open = progress.inflight.count > 0 || progress.probeSent || progress.sending !== null
   progress.retry.atMs = open ? nextRetryMs(state.options.retryMs, 0, state.nowMs) : Infinity

@@ -136,6 +136,8 @@ export class CoreState {
   strippedFrom: LogIndex | null
   /** Explains why the last campaign timed out: see `awaitedVoters` in witness.ts. */
   awaitedVoters: readonly MemberId[] = []
+  /** The peers whose connections have closed, and that have neither connected nor responded since. It outlasts terms and roles. */
+  readonly lostPeers: Set<MemberId> = new Set()
   /**
    * The cluster time of the last entry. Truncation moves it back: an uncommitted entry's time may be far ahead of the committed log, and a
    * leader that continued from there would expire leases early.

@@ -1,3 +1,4 @@
+import type { MemberId } from '../base/types.js'
 import type { Input, InputType, Role } from './effects.js'
 import { change } from './change.js'
 import { handleTimeoutNow, startTransfer } from './transfer.js'
@@ -100,6 +101,7 @@ const everyRole = {
     evictApplied(state)
   },
   commitHint: handleCommitHint,
+  peerFound: (state, { peer }) => void state.lostPeers.delete(peer),
   snapshotTaken: handleSnapshotTaken,
   snapshotReceived: (state, { meta }) => handleSnapshotReceived(state, meta),
 } satisfies Partial<{ [T in InputType]: InputHandler<T> }>
@@ -109,7 +111,7 @@ const notLeader = {
   propose: refuseProposals,
   transfer: refuseTransfer,
   change: refuseChange,
-  peerLost: ignore,
+  peerLost: (state: CoreState, { peer }: { readonly peer: MemberId }) => void state.lostPeers.add(peer),
   loaded: ignore,
   snapshotRead: ignore,
   snapshotOffered: ignore,
@@ -120,7 +122,10 @@ export const inputTable: InputTable = {
   follower: {
     ...notLeader,
     tick: tickFollower,
-    peerLost: (state, { peer }) => handleLeaderDisconnect(state, peer),
+    peerLost: (state, { peer }) => {
+      state.lostPeers.add(peer)
+      handleLeaderDisconnect(state, peer)
+    },
     read: (state, { ref }) => readOnFollower(state, ref),
     chunkStored: handleChunkStored,
   },
@@ -140,7 +145,10 @@ export const inputTable: InputTable = {
     read: leading((state, leadership, { ref }) => readOnLeader(state, leadership, { kind: 'local', ref })),
     transfer: leading(startTransfer),
     change: leading(change),
-    peerLost: ignore,
+    peerLost: leading((state, leadership, { peer }) => {
+      state.lostPeers.add(peer)
+      replicateToWitnesses(state, leadership)
+    }),
     loaded: forPeer((state, _leadership, progress, { from, entries }) => handleLoaded(state, progress, from, entries)),
     snapshotRead: forPeer((state, _leadership, progress, input) => handleSnapshotRead(state, progress, input)),
     snapshotOffered: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOffered(state, progress, meta)),

@@ -56,6 +56,7 @@ function spreadIndex(state: CoreState, voters: readonly MemberId[]): number {
 
 const isWorthWaitingFor = (state: CoreState, peer: Progress): boolean =>
   isReachable(state, peer) &&
+  !state.lostPeers.has(peer.id) &&
   peer.state !== 'snapshot' &&
   !peer.isDiskFull &&
   !peer.catchUp.isOverdue(allowanceMs(state, peer), state.nowMs)

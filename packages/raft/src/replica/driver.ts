@@ -207,7 +207,7 @@ export class Driver<Result> {
         if (!this.#running) return
         if (up) this.peers.connected.add(id)
         else this.peers.connected.delete(id)
-        if (!up) this.input({ type: 'peerLost', peer: id })
+        this.input({ type: up ? 'peerFound' : 'peerLost', peer: id })
         if (!up) this.calls.peerLost(id)
         this.events.emit({ type: 'peer', id, up })
       },

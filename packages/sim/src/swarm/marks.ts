@@ -20,7 +20,7 @@ const INPUTS = Object.keys({
   chunkStored: true,
   snapshotReceived: true,
   peerLost: true,
-} satisfies Record<Exclude<InputType, 'message' | 'snapshotOffered' | 'commitHint'>, true>)
+} satisfies Record<Exclude<InputType, 'peerFound' | 'message' | 'snapshotOffered' | 'commitHint'>, true>)
 
 /** Rare states and events that a batch of seeds should reach. */
 const STATES: readonly string[] = [
