@@ -1,6 +1,7 @@
 import { Client } from '@balsa/client'
 import { type AuthChange, type Guard, refusalError, type WatchRequest } from '@balsa/kv'
 import { BalsaError, crc32 } from '@balsa/raft'
+import { holdSyncs } from 'virtual-cluster'
 import { describe, expect, it } from 'vitest'
 import { GATE } from './access-gate.js'
 import type { Authenticator } from './ports/authenticator.js'
@@ -94,6 +95,14 @@ describe('a member that missed the enabling of authentication', () => {
     expect(connections).toBe(1)
   })
 
+  it('sends a native client elsewhere after an election timeout, if it knows the leader but cannot catch up', async () => {
+    const { cluster, member } = await restartAfter([])
+    cluster.network.addFilter(({ to, message }) => to !== member.replica.id || message.length < 1000)
+    await cluster.until(() => member.replica.leaderId !== null)
+    expect(await cluster.run(cluster.clientOf(member).put('k', 'v', { deadlineMs: 2000 }))).toMatchObject({ modRevision: 23 })
+    expect(member.service[GATE].isCaughtUp).toBe(false)
+  })
+
   it("serves the member's own callers at once, and names the member in a write that overtook the change", async () => {
     const { cluster, member } = await restartAfter(ENABLE)
     const { store } = member.service
@@ -136,6 +145,12 @@ describe('a restarted member that finds no leader', () => {
     expect(await cluster.run(connect().get('k', STALE))).toMatchObject({ modRevision: 22 })
   })
 
+  it('stays closed if it has joined, because its empty state says nothing about authentication', async () => {
+    const cluster = await ServiceCluster.start()
+    const { service } = await cluster.open(4, [])
+    expect(await cluster.run(codeOf(service[GATE].wait({ patient: true }) ?? Promise.resolve()))).toBe('TOO_STALE')
+  })
+
   it('ends a wait at its deadline, and when the member stops', async () => {
     const { cluster, member } = await restartAfter([], { seen: ENABLE, isCutOff: true })
     const wait = (ms: number) =>
@@ -153,4 +168,16 @@ it.each(['follower', 'leader'] as const)('confirms no users at a %s that is cut 
   cluster.network.isolate(replica.id)
   const others = cluster.members.filter((member) => member.service !== service).map((member) => member.service[GATE].confirmUsers())
   expect(await cluster.run(Promise.all([service[GATE].confirmUsers(), ...others].map(codeOf)))).toEqual(['NO_LEADER', 'served', 'served'])
+})
+
+it('refuses a login at a follower whose disk hangs, and leaves no wait behind', async () => {
+  const cluster = await ServiceCluster.start()
+  const follower = cluster.withRole('follower')
+  holdSyncs(follower)
+  while (!follower.replica.stall?.refusal) {
+    await cluster.run(cluster.withRole('leader').service.store.execute(PUT, cluster.deadline))
+    await cluster.clock.advanceAsync(500)
+  }
+  const calls = [follower.service[GATE].confirmUsers(), follower.replica.waitFor('caught-up', { timeoutMs: 100 })]
+  expect(await cluster.run(Promise.all(calls.map(codeOf)))).toEqual(['UNAVAILABLE', 'DEADLINE'])
 })

@@ -8,13 +8,13 @@
  */
 import type { Guard, GuardedWatcher } from '@balsa/kv'
 import { BalsaError, type Clock, type Replica, type Timer } from '@balsa/raft'
-import { RECOVERY } from '@balsa/raft/internal'
+import { notRecovered, RECOVERY } from '@balsa/raft/internal'
 
 /** The key of a service's `AccessGate`. It is a symbol so that it stays out of the public API. */
 export const GATE: unique symbol = Symbol('gate')
 
 export interface AccessGateOptions {
-  readonly replica: Pick<Replica, 'leaderId' | 'ageMs' | 'on' | 'status' | 'waitFor' | typeof RECOVERY>
+  readonly replica: Pick<Replica, 'id' | 'leaderId' | 'stall' | 'ageMs' | 'on' | 'status' | 'waitFor' | typeof RECOVERY>
   readonly guard: Guard
   readonly clock: Clock
   readonly electionTimeoutMs: number
@@ -24,11 +24,18 @@ export interface AccessGateOptions {
 export interface GateCall {
   /** The deadline, on the member's clock. Default: the time limit of a request. */
   readonly untilMs?: number
-  /** Whether to wait while no leader is known. Otherwise the call is refused at once, so that its client can try another member. */
+  /**
+   * Whether to wait until the deadline. Otherwise the call is refused so that its client can try another member: at once while no leader is
+   * known, and after an election timeout if another member leads.
+   */
   readonly patient: boolean
 }
 
-interface Waiter extends Required<GateCall> {
+interface WaitingCall extends Required<GateCall> {
+  readonly sinceMs: number
+}
+
+interface Waiter extends WaitingCall {
   readonly resolve: () => void
   readonly reject: (error: BalsaError) => void
 }
@@ -72,11 +79,16 @@ export class AccessGate {
     return this.#isCaughtUp
   }
 
+  get isOpen(): boolean {
+    return this.isCaughtUp || this.#servesAlone
+  }
+
   /** Returns null if the caller may be served now, or else a promise to wait for. Refused: NO_LEADER, TOO_STALE, OVERLOADED, STOPPED. */
   wait({ patient, untilMs }: GateCall): Promise<void> | null {
-    if (this.#waiters.size === 0 && this.#isOpen) return null
-    const call = { patient, untilMs: untilMs ?? this.#options.clock.now() + this.#options.requestTimeoutMs }
-    const refusal = this.#isOpen ? null : (this.#refusalOf(call) ?? (this.#waiters.size < MAX_WAITING ? null : overloaded()))
+    if (this.#waiters.size === 0 && this.isOpen) return null
+    const sinceMs = this.#options.clock.now()
+    const call = { patient, sinceMs, untilMs: untilMs ?? sinceMs + this.#options.requestTimeoutMs }
+    const refusal = this.isOpen ? null : (this.#refusalOf(call) ?? (this.#waiters.size < MAX_WAITING ? null : overloaded()))
     if (refusal !== null) return Promise.reject(refusal)
     return new Promise((resolve, reject) => {
       this.#waiters.add({ ...call, resolve, reject })
@@ -86,12 +98,13 @@ export class AccessGate {
 
   /**
    * Resolves when the member has applied every change of users that was committed before the call. A password login needs that at any
-   * time, not only after the start. Refused: NO_LEADER, TOO_STALE, STOPPED.
+   * time, not only after the start. Refused: NO_LEADER, TOO_STALE, UNAVAILABLE (a stalled disk), STOPPED.
    */
   async confirmUsers(): Promise<void> {
     const { replica, clock, electionTimeoutMs, requestTimeoutMs } = this.#options
     const endMs = clock.now() + requestTimeoutMs
     do {
+      if (replica.stall?.refusal) throw replica.stall.refusal
       try {
         return await replica.waitFor('caught-up', { untilMs: Math.min(endMs, clock.now() + LOGIN_TIMEOUTS * electionTimeoutMs) })
       } catch (error) {
@@ -107,15 +120,15 @@ export class AccessGate {
    */
   pauseWhileClosed(watcher: GuardedWatcher, onReady: () => void): GuardedWatcher {
     if (this.isCaughtUp) return watcher
-    const showsEvents = (): boolean => this.showsEvents
+    const isOpen = (): boolean => this.isOpen
     // Hide the position too, because it would reveal when the watched keys were written.
     let { position } = watcher
     return {
       get position() {
-        return showsEvents() ? watcher.position : position
+        return isOpen() ? watcher.position : position
       },
       pull: (maxBytes) => {
-        if (!this.showsEvents) {
+        if (!this.isOpen) {
           this.#pausedWatchers.add(onReady)
           this.#checkSoon()
           return null
@@ -131,11 +144,6 @@ export class AccessGate {
     }
   }
 
-  /** Like a read, a watch also needs the recovery: after a power loss, the member may have forgotten that authentication is enabled. */
-  get showsEvents(): boolean {
-    return this.isCaughtUp || (this.#servesAlone && this.#options.replica[RECOVERY].isComplete)
-  }
-
   /** Refuses the callers that wait, and those that would have to. */
   stop(): void {
     this.#isStopped = true
@@ -143,29 +151,28 @@ export class AccessGate {
     this.#check()
   }
 
-  get #isOpen(): boolean {
-    return this.isCaughtUp || this.#servesAlone
-  }
-
   get #servesAlone(): boolean {
     const { replica, guard, clock, electionTimeoutMs } = this.#options
     if (guard.authorizer.enabled || replica.leaderId !== null || this.#leaderlessSinceMs === null || this.#isStopped) return false
     if (clock.now() - this.#leaderlessSinceMs < Math.min(SEARCH_TIMEOUTS * electionTimeoutMs, MAX_SEARCH_MS)) return false
-    // An entry that is still to be replayed may enable authentication.
+    // A power loss may have made the member forget that authentication is enabled, and an entry that it has yet to replay may enable it.
     const { appliedIndex, commitIndex } = replica.status()
-    return appliedIndex >= commitIndex
+    return replica[RECOVERY].isComplete && appliedIndex >= commitIndex
   }
 
   /** Returns why a caller stops waiting at the closed gate, or null if it goes on waiting. */
-  #refusalOf({ untilMs, patient }: Required<GateCall>): BalsaError | null {
-    const { replica, clock } = this.#options
+  #refusalOf({ sinceMs, untilMs, patient }: WaitingCall): BalsaError | null {
+    const { replica, clock, electionTimeoutMs } = this.#options
     if (this.#isStopped) return new BalsaError('STOPPED', 'this member is stopping', { hint: 'Ask another member.' })
-    if (clock.now() < untilMs && (patient || replica.leaderId !== null)) return null
+    const isWorthWaiting = replica.leaderId === replica.id || (replica.leaderId !== null && clock.now() < sinceMs + electionTimeoutMs)
+    if (clock.now() < untilMs && (patient || isWorthWaiting)) return null
     return this.#notCaughtUp('this member has not caught up since its start, so it cannot check permissions')
   }
 
   #notCaughtUp(message: string): BalsaError {
-    if (this.#options.replica.leaderId !== null) return new BalsaError('TOO_STALE', message, { hint: 'Retry, or ask another member.' })
+    const { replica } = this.#options
+    if (replica.leaderId !== null) return new BalsaError('TOO_STALE', message, { hint: 'Retry, or ask another member.' })
+    if (!replica[RECOVERY].isComplete) return notRecovered()
     return new BalsaError('NO_LEADER', `${message}: no leader is known`, { hint: 'Ask another member, or start a majority.' })
   }
 
@@ -187,7 +194,7 @@ export class AccessGate {
   #check(): void {
     this.#timer?.cancel()
     this.#timer = null
-    const isOpen = this.#isOpen
+    const isOpen = this.isOpen
     for (const waiter of this.#waiters) {
       const refusal = isOpen ? null : this.#refusalOf(waiter)
       if (isOpen) waiter.resolve()
@@ -195,7 +202,7 @@ export class AccessGate {
       else continue
       this.#waiters.delete(waiter)
     }
-    if (this.showsEvents) {
+    if (isOpen) {
       const paused = [...this.#pausedWatchers]
       this.#pausedWatchers.clear()
       for (const onReady of paused) onReady()

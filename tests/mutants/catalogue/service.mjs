@@ -143,7 +143,7 @@ export const service = [
   {
     key: 'S21',
     title: 'a watch that began without a leader receives the keys that the member replays later',
-    patches: [['service/access-gate', 'if (!this.showsEvents) {', 'if (false) {']],
+    patches: [['service/access-gate', 'if (!this.isOpen) {', 'if (false) {']],
     swarm: [],
     tests: [GATE],
   },

@@ -51,6 +51,9 @@ export class Waits {
         const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED', 'UNAVAILABLE'].includes(error.code)
         if (!temporary) throw error
         if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {
+          // A stalled member refuses the read before it looks at the deadline.
+          const ended = this.#driver.guards.refusal(options)
+          if (ended !== null) throw ended
           // Wait on a timer. The refused read itself triggers a driver iteration, so waiting for the next iteration would spin.
           await new Promise<void>((resolve) => void this.#host.clock.setTimer(this.#host.electionTimeoutMs / 10, resolve))
           continue

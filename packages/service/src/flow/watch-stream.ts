@@ -28,6 +28,7 @@ type Delivery = NonNullable<ReturnType<GuardedWatcher['pull']>>
 type Events = WatchDelivery & { readonly type: 'events' }
 
 const PROGRESS_RETRY_MS = 100
+const PAUSED_RETRY_MS = 5
 /** The chunk size for collecting one revision over several time slices. With small events, a time slice ends before a chunk is full. */
 const CHUNK_BYTES = 2 * TURN_BYTES
 
@@ -259,7 +260,11 @@ export class WatchStream {
       await this.#host.turns.next()
       if (this.#closed) return true
       const next = this.#pull(watch)
-      if (next === null) continue
+      if (next === null) {
+        // The member's gate has paused the watch, possibly for long.
+        await new Promise<void>((resolve) => void this.#host.clock.setTimer(PAUSED_RETRY_MS, resolve))
+        continue
+      }
       // End the watch without sending any part of this revision, so that the client can resume at it.
       if (next.type !== 'events') return this.#end(watch, next)
       response.add(next.events)

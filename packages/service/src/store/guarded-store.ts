@@ -95,8 +95,7 @@ export class GuardedStore implements MemberStore {
   }
 
   whenRecovered(options: StoreCallOptions): Promise<void> | null {
-    const recovering = this.#store.whenRecovered?.(options) ?? null
-    return recovering === null ? this.#atGate(options) : recovering.then(async () => void (await this.#atGate(options)))
+    return this.#atGate(options) ?? this.#store.whenRecovered?.(options) ?? null
   }
 
   onBehind(listener: (error: BalsaError) => void): () => void {
@@ -171,7 +170,7 @@ class GuardedWatches implements Watches {
   }
 
   get areCaughtUp(): boolean {
-    return this.#watches.areCaughtUp && this.#gate?.showsEvents !== false
+    return this.#watches.areCaughtUp && this.#gate?.isOpen !== false
   }
 
   open(request: WatchRequest, onReady: () => void): GuardedWatcher {
