@@ -1,5 +1,5 @@
 // @ts-check
-/** Tests upgrading `replicate` clusters from the real releases 0.2.0 to 0.4.0, one member at a time. */
+/** Tests upgrading `replicate` clusters from the real releases 0.2.0 to 0.5.0, one member at a time. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,6 +17,7 @@ const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
 const LATER = [
   { version: 3, name: '0.3.0', release: pathToFileURL(releasedBuild('0.3.0').index).href },
   { version: 4, name: '0.4.0', release: pathToFileURL(releasedBuild('0.4.0').index).href },
+  { version: 5, name: '0.5.0', release: pathToFileURL(releasedBuild('0.5.0').index).href },
 ]
 const NEW = 'balsa'
 
@@ -159,6 +160,30 @@ for (const { version, name, release: previous } of LATER) {
     assert.deepEqual(await start(replicate, { visits: 0 }, version === 3 ? {} : { migrations }), { ...stored, visits: 0 })
   })
 }
+
+test('commands do not compute with a field that 0.5.0 has withheld, or whose type has changed since', LIMIT, async (context) => {
+  const { directory } = await appDirectory(context)
+  const ignore = () => undefined
+  const commands = {
+    refund: (/** @type {any} */ state) => ++state.stats.refunds,
+    charge: (/** @type {any} */ state) => state.price.cents,
+    sell: (/** @type {any} */ state) => ++state.stats.sold,
+  }
+  /** @param {typeof replicate} open @param {object} initial */
+  async function callAll(open, initial, migrations = {}, names = Object.keys(commands)) {
+    const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+    const app = await open({ dataDir: join(directory, 'a'), logger, initial, commands, migrations })
+    const calls = Object.entries(app.commands).filter(([name]) => names.includes(name))
+    return Promise.all(calls.map(([, call]) => call().catch(({ code }) => code))).finally(() => app.close())
+  }
+  const old = (await import(pathToFileURL(releasedBuild('0.5.0').index).href)).replicate
+  await callAll(old, { stats: { sold: 0, views: 0 }, price: 5 }, {}, ['sell'])
+  await callAll(old, { stats: { sold: 0, refunds: 0 }, price: 5 }, {}, ['sell'])
+  const initial = { stats: { sold: 0, refunds: 0 }, price: { cents: 0 } }
+  assert.deepEqual(await callAll(replicate, initial), ['FEATURE_UNAVAILABLE', 'FEATURE_UNAVAILABLE', 3])
+  const mend = (/** @type {any} */ state) => [(state.stats.refunds ??= 0), (state.price = { cents: 100 * state.price })]
+  assert.deepEqual(await callAll(replicate, initial, { mend }), [1, 500, 4])
+})
 
 for (const { name, release, snapshots } of [
   { name: '0.2.0', release: OLD, snapshots: {} },

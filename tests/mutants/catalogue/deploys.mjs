@@ -1,6 +1,7 @@
 // @ts-check
 /** Bugs in the state that a member serves after a restart, and in how `replicate()` handles deploys and bad commands. */
 
+const FIELD_RULES = ['packages/balsa/src/replicate/field-rules.test.ts']
 const RECOVERY = ['packages/raft/src/replica/recovery.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -52,5 +53,11 @@ export const deploys = [
     title: 'a key that a command deleted comes back from initial',
     patches: [['balsa/replicate/new-fields', 'this.#known.has(id) && !this.#before.has(id)', 'false']],
     swarm: ['deploy'],
+  },
+  {
+    key: 'Y9',
+    title: 'a command computes with a withheld field',
+    patches: [['balsa/replicate/field-guard', '!dependsOn(used, ran, machine, call, draft)', 'true']],
+    tests: FIELD_RULES,
   },
 ]

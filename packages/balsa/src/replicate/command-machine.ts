@@ -263,7 +263,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     const { table, rest } = await splitSnapshot(TAG, chunks[Symbol.asyncIterator]())
     const decoded = (await decodeInSlices(await collect(rest), this.#hooks.pause)) as Partial<Replicated> | undefined
     const { format, ...data } = { format: 1, ...empty(), ...decoded }
-    if (format > 4) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
+    if (format > 5) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
     // A snapshot replaces a frozen state just as an `adopt` entry would. So first back up this member's state if it differs.
     if (this.#data.mode === 'frozen') await this.#keepUnless(data.mode === 'frozen' ? await hashOf(this.encodeShared(data)) : data.adopted)
     this.#sessions = table === null ? new SessionTable() : SessionTable.decode(table, valueCodec())

@@ -73,7 +73,7 @@ export interface Schema {
   readonly initial?: ReadonlyMap<string, string>
   /** The IDs of the fields that it added while it dropped others. */
   readonly successors?: readonly string[]
-  /** The version that this program stated. */
+  /** The version that this program stated. Only release 0.5.0 reads it. */
   readonly version?: number | string | undefined
   /** The IDs of the fields that were not added, because the facts did not show that they are new. */
   readonly withheld?: readonly string[]
@@ -81,6 +81,13 @@ export interface Schema {
   readonly optional?: readonly string[]
   /** Default 4. */
   readonly clusterVersion?: number
+
+  // From cluster version 6.
+
+  /** The type of each field in the last `initial` that had it. It stays the earlier type while the stored value has that one. */
+  readonly types?: ReadonlyMap<string, string>
+  /** The compatible migration that removed a field, by the field's ID. */
+  readonly removedBy?: ReadonlyMap<string, string>
 }
 
 export type BatchRecord =

@@ -280,7 +280,8 @@ export class Executor {
     const { partBytes, ports } = this.#context
     const machine = this.#context.machine()
     const isLimited = this.#queue[0]?.precaution === 'limit'
-    const { foreignFields } = this.#migrator
+    const { foreignFields, guard } = this.#migrator
+    const run = (call: SessionCommand) => guard?.run(machine, call, draft, foreignFields) ?? machine.run(call, draft, foreignFields)
     const seen = new Set<string>()
     let count = 0
     let previous = NO_CHANGES
@@ -290,8 +291,7 @@ export class Executor {
       const key = keyOf(call)
       applyChanges(state, previous, draft)
       this.#current = request
-      const { result, changes } =
-        machine.isNew(call) && !seen.has(key) ? machine.run(call, draft, foreignFields) : { result: null, changes: NO_CHANGES }
+      const { result, changes } = machine.isNew(call) && !seen.has(key) ? run(call) : { result: null, changes: NO_CHANGES }
       this.#current = undefined
       writeRecord(this.#writer, { call, result, changes })
       if (result?.ok === false) request.failure = result

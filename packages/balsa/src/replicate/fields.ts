@@ -41,6 +41,15 @@ export function objectAt(root: unknown, path: readonly string[], editor: Editor 
   return isRecord(value) ? value : null
 }
 
+/** Returns the value of the field with this ID, or null if the state lacks it. */
+export function findField(state: object, id: string, editor: Editor): { readonly value: unknown } | null {
+  const parent = pathOf(id)
+  const key = parent.pop()
+  if (key === undefined) return { value: state }
+  const object = objectAt(state, parent, editor)
+  return object !== null && editor.has(object, key) ? { value: editor.get(object, key) } : null
+}
+
 /** Returns the object in `state` to add the field to. Returns null if the field is already there, or a command removed that object. */
 export function objectLacking({ parent, key }: Field, state: unknown, editor: Editor = DIRECT): Fields | null {
   const object = objectAt(state, parent, editor)

@@ -20,6 +20,7 @@ import { CommandMachine, type MachineHooks } from './command-machine.js'
 import { Dispatcher } from './dispatcher.js'
 import type { LogEntry } from './entries.js'
 import { Executor } from './executor.js'
+import { nameOfField } from './fields.js'
 import { requirePassable } from './kinds.js'
 import { type InstancePorts, type InstanceReplica, MemberContext } from './member-context.js'
 import { Migrator } from './migrator.js'
@@ -43,9 +44,9 @@ export interface ReplicatedStatus extends ReplicaStatus {
   readonly memberId?: number
   /** From 3, commands need not be deterministic. */
   readonly clusterVersion?: number
-  /** Whether the state has had an incompatible migration that this program lacks. Such a member should get no requests. */
+  /** Whether the state has had an incompatible migration that this program lacks. Not for a readiness check that a deploy waits for. */
   readonly outdated?: boolean
-  /** The fields of `initial` that were not added and need a migration, such as `state.admins.bob`. */
+  /** The fields of `initial` that need a migration, because they were not added or have changed their type, such as `state.admins.bob`. */
   readonly missingFields?: readonly string[]
 }
 
@@ -143,13 +144,13 @@ export class Instance {
   }
 
   status(): ReplicatedStatus {
-    const { lacking, withheld } = this.migrator
+    const { lacking, unfit } = this.migrator
     return {
       ...this.#replica.status(),
       memberId: this.#replica.id,
       clusterVersion: this.machine.clusterVersion,
       outdated: lacking !== undefined,
-      missingFields: withheld,
+      missingFields: unfit.map(({ field }) => nameOfField(field)),
     }
   }
 

@@ -76,7 +76,7 @@ export class MemberContext {
    * Whether all members support the feature `rule`. A disconnected member is judged by the version that it last announced. A member that
    * never announced one is ignored, so a new cluster does not wait for members that never started.
    */
-  allMembersHave(rule: 'replicatedChanges' | 'guardedCommands' | 'recordedInitial'): boolean {
+  allMembersHave(rule: 'replicatedChanges' | 'guardedCommands' | 'recordedInitial' | 'fieldHistory'): boolean {
     const { replica, ownVersion } = this
     const supports = (version: number | null | undefined): boolean => hasRule(version ?? 1, rule)
     if (!supports(ownVersion)) return false

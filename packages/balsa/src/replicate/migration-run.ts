@@ -1,21 +1,23 @@
 /**
- * Runs the pending migrations on a draft, and checks their result. They run before new fields are added, because a default in `initial`
- * is already in the newest form. If the state has skipped the release that added a field, a migration therefore finds it missing. The
- * checks make that an error instead of a wrong value. They find the cause of a value by running the migrations again on other input.
+ * Runs the pending migrations on a draft, and checks their result. They see the old state: new fields are added after them, because a
+ * default in `initial` is already in the newest form. A migration fails if it stores what it read from a field that is not there yet. To
+ * find out where a value came from, the checks run the migrations again with null in place of that field.
  */
 import { outsideContext } from '@balsa/host/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
 import type { CommandMachine } from './command-machine.js'
-import type { BatchRecord } from './entries.js'
-import { type Field, nameOf, nameOfField, objectAt } from './fields.js'
-import { findFlaws, isNewState, SOUND, TEXT_FLAW } from './migration-checks.js'
+import type { BatchRecord, Schema } from './entries.js'
+import { type Field, nameOf, nameOfField, objectLacking } from './fields.js'
+import { differs, findFlaws, type Flaw, nameOfFlaw, OtherRun, TEXT, UNDEFINED, UNDEFINED_KEY } from './flaws.js'
+import { isNewState } from './returned-state.js'
 import { type FieldPlan, NewFields } from './new-fields.js'
 import { isDigits, type Program } from './program.js'
-import { applyChanges, type Changes, newValuesOf } from './state/changes.js'
+import { schemaFor } from './schema.js'
+import { applyChanges, type Changes, operationsOf } from './state/changes.js'
 import type { Draft } from './state/draft.js'
 import type { InspectingCode } from './state/transaction.js'
 import type { Observer } from './state/views.js'
-import { cloneState, encodeWith, isObject, isRecord } from './values.js'
+import { cloneState, isObject, isRecord } from './values.js'
 
 const MISSING_HINT =
   'New fields of initial are added after the migrations. Set the field in the migration first, as in state.total ??= 0, ' +
@@ -28,6 +30,16 @@ function failed(names: readonly string[], reason: string, advice = '', cause?: u
 
 type Property = readonly [object: object, key: string, value: unknown]
 
+interface NewFlaws {
+  /** The flaws that neither the old state nor `initial` has in the same place. */
+  readonly flaws: readonly Flaw[]
+  /** The kinds of flaws that have become more, and so were not just moved. */
+  readonly grown: ReadonlySet<string>
+}
+
+/** Whether the flaw is NaN or an invalid Date. The other kinds are also ordinary data. */
+const isNumeric = ({ kind }: Flaw): boolean => ![TEXT, UNDEFINED, UNDEFINED_KEY].includes(kind)
+
 export class MigrationRun {
   /** The reasons why the result may be wrong, each with a hint. */
   readonly doubts = new Map<string, string>()
@@ -37,9 +49,10 @@ export class MigrationRun {
   readonly #fields: readonly Field[]
   readonly #state: object
   readonly #newFields: NewFields
-  /** The properties that the migrations looked for in vain. */
-  readonly #missed = new Map<object, Set<string>>()
-  readonly #listed = new Set<object>()
+  readonly #schema: Schema | undefined
+  /** The properties that the migrations looked for in vain, and the objects whose keys they listed, each with the first that did. */
+  readonly #missed = new Map<object, Map<string, string>>()
+  readonly #listed = new Map<object, string>()
 
   constructor(machine: CommandMachine, program: Program, names: readonly string[], fields: readonly Field[]) {
     this.#machine = machine
@@ -47,56 +60,45 @@ export class MigrationRun {
     this.#names = names
     this.#fields = fields
     this.#state = machine.data.state as object
-    this.#newFields = new NewFields(fields, machine.data.schema, this.#state)
+    this.#schema = machine.data.schema && schemaFor(machine.data.schema, program)
+    this.#newFields = new NewFields(fields, this.#schema, this.#state)
   }
 
   /** Returns the migrations' records, and the plan for the fields after them. Throws STATE_MACHINE_FAILED. */
   run(): { readonly records: BatchRecord[]; readonly plan: FieldPlan } {
-    this.#requireOrder()
+    this.#reportOrder()
     const { records, plan } = this.#machine.withDraft((draft) => ({ records: this.#runAll(draft), plan: this.#newFields.plan(draft) }))
-    if (this.#hasSkipped === true && plan.added.size > 0) {
-      const names = [...plan.added.keys()].map(nameOfField).join(', ')
-      this.doubts.set(`the state has skipped a release, and got the newest default for ${names}`, 'Check whether that release had another.')
-    }
     for (const field of plan.successors)
       this.doubts.set(
         `${nameOfField(field)} was added as another field left initial`,
         'If it is renamed or generated, it needs a migration.',
       )
-    this.#requireValues(records)
-    this.#requireDefined(records)
-    this.#requireIndependence(records, plan)
+    const found = this.#newFlaws(records)
+    this.#requireFields(found.flaws, plan)
+    this.#requireOtherProperties(found)
+    this.#reportDependence(records, plan)
     return { records, plan }
   }
 
-  /** Undefined unless both the state's last program and this one count their releases. */
-  get #hasSkipped(): boolean | undefined {
-    const [from, to] = [this.#machine.data.schema?.version, this.#program.version]
-    return typeof from === 'number' && typeof to === 'number' ? to > from + 1 : undefined
-  }
-
-  /** Fails, except for a program without `version`. That may be one for release 0.4.0, whose right result must not be refused. */
-  #doubt(names: readonly string[], reason: string, advice: string): void {
-    if (this.#program.version !== undefined) throw failed(names, reason, advice)
-    this.doubts.set(`migration "${names.join('" or "')}" ran, but ${reason}`, `Check the state. ${advice.trim()}`)
-  }
-
-  #requireOrder(): void {
+  #reportOrder(): void {
     const moved = this.#names.filter((name) => this.#program.migrations.get(name)?.isHoisted)
     if (moved.length === 0 || this.#names.every(isDigits)) return
-    const advice = 'Pass the migrations as a Map, which keeps the written order. '
-    this.#doubt(moved, 'its place among the others is unknown, because an object lists integer keys first', advice)
+    this.doubts.set(
+      `migration "${moved.join('" and "')}" ran first, because an object lists integer keys first`,
+      'Check the state. Pass the migrations as a Map, which keeps the written order.',
+    )
   }
 
   #runAll(draft: Draft): BatchRecord[] {
-    const observer: Observer = {
-      onRead: (object, key) => {
-        if (typeof key !== 'string' || key in Object.prototype || draft.has(object, key) || !isRecord(object)) return
-        this.#missed.set(object, (this.#missed.get(object) ?? new Set<string>()).add(key))
-      },
-      onList: (object) => this.#listed.add(object),
-    }
     return this.#names.map((migration) => {
+      const observer: Observer = {
+        onRead: (object, key) => {
+          if (typeof key !== 'string' || key in Object.prototype || draft.has(object, key) || !isRecord(object)) return
+          const keys = this.#missed.get(object) ?? new Map<string, string>()
+          this.#missed.set(object, keys.set(key, keys.get(key) ?? migration))
+        },
+        onList: (object) => this.#listed.set(object, this.#listed.get(object) ?? migration),
+      }
       try {
         return { migration, changes: this.#runOne(migration, draft, observer) }
       } catch (cause) {
@@ -106,23 +108,17 @@ export class MigrationRun {
   }
 
   /** Inspects what the migrations would make of a state with these properties. Returns undefined if they would throw. */
-  #tryWith<Value>(properties: readonly Property[], inspect: (draft: Draft) => Value): Value | undefined {
+  #tryWith<Value>(properties: readonly Property[], inspect: (state: OtherRun, changes: Changes[]) => Value): Value | undefined {
     return this.#machine.withDraft((draft) => {
       for (const [object, key, value] of properties) draft.set(object, key, cloneState(value))
+      let changes: Changes[]
       try {
-        for (const name of this.#names) this.#runOne(name, draft)
+        changes = this.#names.map((name) => this.#runOne(name, draft))
       } catch {
         return undefined
       }
-      return inspect(draft)
+      return inspect(new OtherRun(this.#state, draft.contentsOf), changes)
     })
-  }
-
-  /** Null in place of each missing property. It passes tests such as `??` in the same way, but what is computed from it differs. */
-  get #nulls(): Property[] {
-    return [...this.#missed].flatMap(([object, keys]) =>
-      [...keys].filter((key) => !Object.hasOwn(object, key)).map((key): Property => [object, key, null]),
-    )
   }
 
   #runOne(name: string, draft: Draft, observer?: Observer): Changes {
@@ -149,7 +145,7 @@ export class MigrationRun {
 
   /** The properties that the migrations read, and that neither the state nor a recorded `initial` has. */
   get #unknownReads(): string[] {
-    const paths = [...this.#missed].flatMap(([object, keys]) => [...keys].map((key) => this.#newFields.unknownPath(object, key)))
+    const paths = [...this.#missed].flatMap(([object, keys]) => [...keys.keys()].map((key) => this.#newFields.unknownPath(object, key)))
     return paths.filter((path) => path !== undefined).map(nameOf)
   }
 
@@ -158,64 +154,88 @@ export class MigrationRun {
     return failed(names, reason + (reads && `; it read ${reads}, which the state lacks`), reads && MISSING_HINT, cause)
   }
 
-  #after<Value>(records: readonly BatchRecord[], inspect: (draft: Draft) => Value): Value {
-    return this.#machine.withDraft((draft) => {
+  /** Fails if the migrations store what they read from a field of `initial` that is not there yet. */
+  #requireFields(flaws: readonly Flaw[], plan: FieldPlan): void {
+    for (const [field, object] of this.#notThereYet(plan)) {
+      const migration = this.#missed.get(object)?.get(field.key)
+      const flaw = migration === undefined ? undefined : this.#causedBy([[object, field.key, null]], flaws)
+      if (migration === undefined || flaw === undefined) continue
+      const reason = `it would store ${flaw.kind} in ${nameOfFlaw(flaw)}; it read ${nameOfField(field)}, which the state lacks`
+      throw failed([migration], reason, MISSING_HINT)
+    }
+  }
+
+  /**
+   * Any other missing property may be a field of a skipped release, or optional data, which a migration may copy. So computing with it
+   * fails, but a copy fails only if it becomes a field. Flaws that may be intended are reported.
+   */
+  #requireOtherProperties({ flaws, grown }: NewFlaws): void {
+    const nulls = [...this.#missed].flatMap(([object, keys]) =>
+      [...keys.keys()].filter((key) => !Object.hasOwn(object, key)).map((key): Property => [object, key, null]),
+    )
+    const unknown = nulls.filter(([object, key]) => this.#newFields.unknownPath(object, key) !== undefined)
+    const fieldNames = new Set(this.#fields.map(nameOfField))
+    const isWrong = (flaw: Flaw): boolean =>
+      isNumeric(flaw) || (unknown.length > 0 && (flaw.kind === TEXT || fieldNames.has(nameOfFlaw(flaw))))
+    const wrong = this.#causedBy(nulls, flaws.filter(isWrong))
+    if (wrong !== undefined) throw this.#failed(`it would store ${wrong.kind} in ${nameOfFlaw(wrong)}`)
+    const doubtful = flaws.find((flaw) => isNumeric(flaw) && grown.has(flaw.kind)) ?? this.#causedBy(unknown, flaws)
+    if (doubtful !== undefined) this.doubts.set(`a migration stored ${doubtful.kind} in ${nameOfFlaw(doubtful)}`, 'Check the state.')
+  }
+
+  #newFlaws(records: readonly BatchRecord[]): NewFlaws {
+    const written = findFlaws(records.map(({ changes }) => operationsOf(changes)))
+    if (!written.some((flaw) => this.#missed.size > 0 || isNumeric(flaw))) return { flaws: [], grown: new Set() }
+    const before = findFlaws(this.#state)
+    const after = this.#machine.withDraft((draft) => {
       for (const { changes } of records) applyChanges(this.#state, changes, draft)
-      return inspect(draft)
+      return findFlaws(this.#state, draft.contentsOf)
     })
+    const textOf = (flaw: Flaw): string => `${flaw.kind} ${nameOfFlaw(flaw)}`
+    const known = new Set([...before, ...findFlaws(this.#machine.initial)].map(textOf))
+    const count = (flaws: readonly Flaw[], kind: string): number => flaws.filter((flaw) => flaw.kind === kind).length
+    const kinds = [...new Set(after.map(({ kind }) => kind))]
+    return {
+      flaws: after.filter((flaw) => !known.has(textOf(flaw))),
+      grown: new Set(kinds.filter((kind) => count(after, kind) > count(before, kind))),
+    }
   }
 
-  /** Refuses flawed values that null in place of a missing property makes sound. Others may be intended, and are only reported. */
-  #requireValues(records: readonly BatchRecord[]): void {
-    const written = findFlaws(records.map(({ changes }) => newValuesOf(changes)))
-    if (this.#unknownReads.length === 0) written.delete(TEXT_FLAW)
-    if (written.size === 0) return
-    const flawsIn = ({ contentsOf }: Draft) => findFlaws(this.#state, contentsOf)
-    const [before, intended, after] = [findFlaws(this.#state), findFlaws(this.#machine.initial), this.#after(records, flawsIn)]
-    const withNulls = this.#tryWith(this.#nulls, ({ contentsOf }) => findFlaws(this.#state, contentsOf, true))
+  /** Returns the fields of `initial` that the old state has never had, each with the object that lacks it. */
+  #notThereYet({ added }: FieldPlan): Map<Field, object> {
+    const [known, withheld] = [new Set(this.#schema?.fields), new Set(this.#schema?.withheld)]
+    const lacking = new Map(added)
+    for (const field of this.#fields) {
+      const object = objectLacking(field, this.#state)
+      if (object !== null && (!known.has(field.id) || withheld.has(field.id))) lacking.set(field, object)
+    }
+    return lacking
+  }
+
+  /** Returns a flaw that came from these properties. Null passes tests such as `??` as a missing value does, but computes differently. */
+  #causedBy(nulls: readonly Property[], flaws: readonly Flaw[]): Flaw | undefined {
+    if (nulls.length === 0 || flaws.length === 0) return undefined
+    const caused = this.#tryWith(nulls, (state) => flaws.filter((flaw) => state.hasNullFor(flaw))) ?? []
     // Random text can contain "NaN", but hardly twice in one place.
-    const repeated = written.has(TEXT_FLAW) ? this.#tryWith([], flawsIn) : undefined
-    const isWrong = (flaw: string, place: string): boolean | undefined =>
-      withNulls?.get(SOUND)?.has(place) && (flaw !== TEXT_FLAW || repeated?.get(flaw)?.has(place))
-    for (const [flaw, places] of after) {
-      if (!written.has(flaw) || places.size <= (before.get(flaw)?.size ?? 0)) continue
-      const fresh = [...places].filter((each) => !before.get(flaw)?.has(each) && !intended.get(flaw)?.has(each))
-      const wrong = fresh.find((place) => isWrong(flaw, place))
-      if (wrong !== undefined) throw this.#failed(`it would store ${flaw} in ${wrong}`)
-      if ((flaw !== TEXT_FLAW || withNulls === undefined) && fresh.length > 0)
-        this.doubts.set(`a migration stored ${flaw} in ${fresh[0]}`, 'Check the state.')
-    }
+    const repeated = (): Flaw | undefined => this.#tryWith([], (state) => caused.find((flaw) => state.has(flaw)))
+    return caused.find(({ kind }) => kind !== TEXT) ?? (caused.length === 0 ? undefined : repeated())
   }
 
-  /** Refuses the result of renaming a field that the state has never had. */
-  #requireDefined(records: readonly BatchRecord[]): void {
-    if (this.#unknownReads.length === 0) return
-    const undefinedIn = (draft: Draft): Field[] =>
-      this.#fields.filter(({ parent, key }) => {
-        const object = objectAt(this.#state, parent, draft)
-        return object !== null && draft.has(object, key) && draft.get(object, key) === undefined
-      })
-    const before = new Set(this.#after([], undefinedIn))
-    const fresh = this.#after(records, undefinedIn).filter((each) => !before.has(each))
-    const intended = fresh.length === 0 ? [] : this.#tryWith(this.#nulls, undefinedIn)
-    const field = fresh.find((each) => !intended?.includes(each))
-    if (field !== undefined) throw this.#failed(`it would store undefined in ${nameOfField(field)}`)
-  }
-
-  /** If the migrations looked for new fields and did not set them, runs them again with those fields, and requires the same result. */
-  #requireIndependence(records: readonly BatchRecord[], { added }: FieldPlan): void {
-    const hasSkipped = this.#hasSkipped
-    const used = [...added].filter(([{ key }, object]) => this.#missed.get(object)?.has(key) || (hasSkipped && this.#listed.has(object)))
-    if (used.length === 0 || hasSkipped === false) return
-    const fields = used.map(([{ key, value }, object]): Property => [object, key, value])
-    const encode = (draft: Draft): Uint8Array => {
-      for (const [object, key] of fields) if (draft.has(object, key)) draft.delete(object, key)
-      return encodeWith(this.#state, { contentsOf: draft.contentsOf })
-    }
-    const result = this.#after(records, encode)
-    const isSame = (draft: Draft): boolean => Buffer.compare(encode(draft), result) === 0
-    if (this.#tryWith(fields, isSame) === true) return
-    const names = used.map(([field]) => nameOfField(field)).join(', ')
-    this.#doubt(this.#names, `its result depends on ${names}, which the state lacks, or differs with each run`, MISSING_HINT)
+  /** Reports migrations that would have done something else if the new fields had been there, as after a skipped release. */
+  #reportDependence(records: readonly BatchRecord[], { added }: FieldPlan): void {
+    const readerOf = ([{ key }, object]: readonly [Field, object]): string | undefined =>
+      this.#missed.get(object)?.get(key) ?? this.#listed.get(object)
+    const used = [...added].filter((each) => readerOf(each) !== undefined)
+    if (used.length === 0) return
+    const fields = used.map(([field]) => field)
+    const outcomeOf = (changes: readonly Changes[]): unknown => changes.map((each) => operationsOf(each, fields))
+    const outcomeWith = (properties: readonly Property[]): unknown => this.#tryWith(properties, (_, changes) => outcomeOf(changes))
+    const withDefaults = outcomeWith(used.map(([{ key, value }, object]): Property => [object, key, value]))
+    if (!differs(outcomeOf(records.map(({ changes }) => changes)), withDefaults, outcomeWith([]))) return
+    const [names, missing] = [[...new Set(used.map(readerOf))].join('" or "'), fields.map(nameOfField).join(', ')]
+    this.doubts.set(
+      `migration "${names}" ran, but its result depends on ${missing}, which the state lacked`,
+      `Check the state. ${MISSING_HINT.trim()}`,
+    )
   }
 }

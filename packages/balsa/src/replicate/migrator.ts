@@ -1,6 +1,7 @@
 /**
  * Brings the state to this member's program in one step: the pending migrations (migration-run.ts), then the new fields of `initial`
- * (new-fields.ts), then the `Schema` that records both. The step is one batch, so it takes effect once, and wholly or not at all.
+ * (new-fields.ts), then the `Schema` that records both (schema.ts). The step is one batch, so it takes effect once, and wholly or not at all.
+ * Afterwards field-guard.ts keeps commands away from the fields that still need a migration.
  *
  * The state has a schema from cluster version 4. Writing a schema is also what raises the cluster version.
  */
@@ -8,11 +9,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { BalsaError } from '@balsa/raft'
 import { hasRule, RULE_VERSIONS } from '@balsa/raft/internal'
 import type { BatchRecord, Schema } from './entries.js'
+import { describeUnfit, FieldGuard, migrationFor, type UnfitField } from './field-guard.js'
 import { addFields, type Field, fieldsOf, missingFields, nameOfField, restoreBuffers, typeOf } from './fields.js'
 import { ForeignFields } from './foreign-fields.js'
 import type { MemberContext } from './member-context.js'
 import { MigrationRun } from './migration-run.js'
-import { type FieldPlan, NewFields } from './new-fields.js'
+import { NewFields } from './new-fields.js'
+import { nextSchema, requiredWith, schemaFor } from './schema.js'
 import { applyChanges } from './state/changes.js'
 import type { Draft } from './state/draft.js'
 
@@ -26,10 +29,8 @@ export const lackingMessage = (migration: string): string => `the state has had 
 export const LACKING_HINT = 'Deploy code that has the migration. To undo it, keep its name in migrations and add one that reverts it.'
 export const outdatedError = (migration: string): BalsaError =>
   new BalsaError('FEATURE_UNAVAILABLE', lackingMessage(migration), { hint: LACKING_HINT })
-export const MISSING_FIELDS = 'initial has fields that the stored state lacks, and that may be deleted or replaced data'
-export const MISSING_FIELDS_HINT = 'They were not added. Set them in a migration, or remove them from initial.'
-
-const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])]
+const MISSING_FIELDS = 'initial has fields that the stored state lacks, and that may be deleted or replaced data'
+const MISSING_FIELDS_HINT = 'They were not added. Set them in a migration, or remove them from initial.'
 
 export class Migrator {
   readonly #context: MemberContext
@@ -43,6 +44,7 @@ export class Migrator {
   #complete: readonly string[] | undefined
   #reviewed: Schema | undefined
   #foreign: ForeignFields | undefined
+  #guard: FieldGuard | undefined
   /** Whether a schema has named this program as the latest. That happens once per start, or different programs would take turns. */
   #isRecorded = false
 
@@ -77,16 +79,17 @@ export class Migrator {
     return new BalsaError('NO_LEADER', `the state has not had migration "${next}" yet`)
   }
 
-  /** The names of the fields that need a migration. */
-  get withheld(): string[] {
-    const { schema, state } = this.#context.machine().data
-    const ids = new Set(schema?.withheld)
-    return ids.size === 0
-      ? []
-      : missingFields(
-          this.#fields.filter(({ id }) => ids.has(id)),
-          state,
-        )
+  /** The fields that need a migration. */
+  get unfit(): UnfitField[] {
+    return this.guard?.unfitIn(this.#context.machine().data.state) ?? []
+  }
+
+  get guard(): FieldGuard | undefined {
+    const { schema, migrated } = this.#context.machine().data
+    if (schema === undefined || this.#guard?.schema === schema) return schema && this.#guard
+    const { migrations } = this.#context.program
+    const isCurrent = migrated.every((name) => migrations.has(name) || schema.optional?.includes(name))
+    return (this.#guard = new FieldGuard(this.#fields, schema, isCurrent))
   }
 
   get hasStep(): boolean {
@@ -113,7 +116,7 @@ export class Migrator {
   get #nextClusterVersion(): number | undefined {
     const context = this.#context
     const { clusterVersion } = context.machine()
-    const rule = (['recordedInitial', 'guardedCommands'] as const).find(
+    const rule = (['fieldHistory', 'recordedInitial', 'guardedCommands'] as const).find(
       (each) => !hasRule(clusterVersion, each) && context.allMembersHave(each),
     )
     return rule && RULE_VERSIONS[rule]
@@ -121,25 +124,20 @@ export class Migrator {
 
   #covers(schema: Schema): boolean {
     if (schema === this.#covering) return true
-    const known = new Set(schema.fields)
+    const { program } = this.#context
+    const known = new Set(schemaFor(schema, program).fields)
     const hasFields = schema.fields !== null && this.#fields.every(({ id }) => known.has(id))
-    if (hasFields && this.#required(schema).length === schema.required.length) this.#covering = schema
+    if (hasFields && requiredWith(schema, program).length === schema.required.length) this.#covering = schema
     return schema === this.#covering
-  }
-
-  #required({ required, optional = [] }: Schema): string[] {
-    const incompatible = [...this.#context.program.migrations].filter(([name, { compatible }]) => !compatible && !optional.includes(name))
-    return union(
-      required,
-      incompatible.map(([name]) => name),
-    )
   }
 
   /** Adds the fields that the next step will add to a reader's draft. A read then need not wait for that step, which takes a quorum. */
   anticipate(draft: Draft): void {
     const { schema, state } = this.#context.machine().data
     if (schema === undefined || this.lacking !== undefined || this.#covers(schema) || this.pending.length > 0) return
-    for (const [{ key, value }, object] of new NewFields(this.#fields, schema, state as object).plan(draft).added)
+    for (const [{ key, value }, object] of new NewFields(this.#fields, schemaFor(schema, this.#context.program), state as object).plan(
+      draft,
+    ).added)
       draft.set(object, key, value)
   }
 
@@ -156,12 +154,14 @@ export class Migrator {
     const added = [...plan.added.keys()]
     const incompatible = pending.filter((name) => program.migrations.get(name)?.compatible === false)
     if (hasSchema) {
-      const { changes } = machine.withDraft((draft, state) => {
-        for (const record of records) applyChanges(state, record.changes, draft)
+      const record = machine.withDraft((draft, state) => {
+        for (const { changes } of records) applyChanges(state, changes, draft)
         const code = (view: object): void => (isFirst ? restoreBuffers(machine.initial, view) : addFields(added, view))
-        return machine.runCode('initial', code, { draft, keepsBuffers: true })
+        const deploy = { program, fields: this.#fields, migrated: pending, plan, clusterVersion, state, editor: draft }
+        const { changes } = machine.runCode('initial', code, { draft, keepsBuffers: true })
+        return { schema: nextSchema(this.#lastSchema, deploy), changes }
       })
-      records.push({ schema: { ...this.#nextSchema(plan, incompatible.length > 0), clusterVersion }, changes })
+      records.push(record)
     }
     const report = (): void => {
       const { logger } = ports
@@ -177,24 +177,9 @@ export class Migrator {
     return { records, report }
   }
 
-  #nextSchema({ successors, withheld, removed }: FieldPlan, retiresOldCode: boolean): Schema {
-    const { machine, program } = this.#context
-    const { migrated, inInitial = [], schema } = machine().data
-    const last: Schema = schema ?? { required: [], fields: null, optional: migrated.filter((name) => !inInitial.includes(name)) }
-    // Once older programs cannot run, the names that the migrations removed become reusable.
-    const kept = last.fields?.filter((id) => !(retiresOldCode && removed.has(id))) ?? []
-    return {
-      ...last,
-      successors: successors.map(({ id }) => id),
-      required: this.#required(last),
-      fields: union(kept, [...this.#types.keys()]),
-      initial: this.#types,
-      version: program.version,
-      withheld: union(
-        last.withheld ?? [],
-        withheld.map(({ id }) => id),
-      ),
-    }
+  get #lastSchema(): Schema {
+    const { migrated, inInitial = [], schema } = this.#context.machine().data
+    return schema ?? { required: [], fields: null, optional: migrated.filter((name) => !inInitial.includes(name)) }
   }
 
   /** Logs, once each, that this program is outdated and which fields need a migration. */
@@ -203,9 +188,19 @@ export class Migrator {
     if (this.#reviewed === machine().data.schema) return
     this.#reviewed = machine().data.schema
     const { lacking } = this
-    if (lacking === undefined) return this.warnOfMissingFields(this.withheld)
+    if (lacking === undefined) return this.#warnOfUnfit()
     if (!this.#reported.has(lacking)) ports.logger.error({ hint: LACKING_HINT }, `${lackingMessage(lacking)}; this member is outdated`)
     this.#reported.add(lacking)
+  }
+
+  #warnOfUnfit(): void {
+    const { unfit } = this
+    this.warnOfMissingFields(unfit.flatMap(({ field, storedType }) => (storedType === undefined ? [nameOfField(field)] : [])))
+    for (const each of unfit) {
+      if (this.#reported.has(nameOfField(each.field))) continue
+      this.#reported.add(nameOfField(each.field))
+      this.#context.ports.logger.error({ hint: migrationFor(each) }, describeUnfit(each))
+    }
   }
 
   /** By default, logs all the fields that the state lacks. Without a schema, none of them is known to be new. */

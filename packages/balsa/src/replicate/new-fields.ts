@@ -1,6 +1,6 @@
 /** Decides, from what the schema records, which of the fields that the state lacks are new. */
 import type { Schema } from './entries.js'
-import { type Field, idOf, objectAt, objectLacking, pathOf, typeOf } from './fields.js'
+import { type Field, findField, idOf, objectAt, objectLacking, pathOf, typeOf } from './fields.js'
 import { wasUnrecorded } from './legacy/unrecorded-keys.js'
 import { DIRECT, type Editor } from './state/editor.js'
 import { isRecord } from './values.js'
@@ -14,6 +14,8 @@ export interface FieldPlan {
   readonly successors: readonly Field[]
   /** The IDs of the fields that the migrations removed. */
   readonly removed: ReadonlySet<string>
+  /** The ID that each field had before the migrations, which may have moved its object. */
+  readonly earlierIds: ReadonlyMap<string, string>
 }
 
 /** Create it before the migrations run, and call `plan` on their result. */
@@ -33,7 +35,7 @@ export class NewFields {
     this.#state = state
     this.#known = new Set(schema?.fields)
     for (const id of [idOf([]), ...this.#known, ...fields.map((field) => field.id)]) {
-      const found = this.#find(id, DIRECT)
+      const found = findField(state, id, DIRECT)
       if (found !== null) this.#before.set(id, found.value)
       if (isRecord(found?.value) && !this.#paths.has(found.value)) this.#paths.set(found.value, pathOf(id))
     }
@@ -46,17 +48,24 @@ export class NewFields {
   }
 
   plan(editor: Editor): FieldPlan {
-    const removed = new Set([...this.#before.keys()].filter((id) => this.#find(id, editor) === null))
-    const plan = { added: new Map<Field, object>(), withheld: [] as Field[], successors: [] as Field[], removed }
+    const removed = new Set([...this.#before.keys()].filter((id) => findField(this.#state, id, editor) === null))
+    const earlierIds = new Map(
+      this.#fields.map((field) => [field.id, this.#earlierId(field, objectAt(this.#state, field.parent, editor) ?? {}) ?? field.id]),
+    )
+    const plan = { added: new Map<Field, object>(), withheld: [] as Field[], successors: [] as Field[], removed, earlierIds }
     // Without a record, a command may have deleted any field.
     if ((this.#schema?.fields ?? null) === null) return plan
-    const replacementOf = this.#replacementTest(editor)
+    const replacementOf = this.#replacementTest(editor, earlierIds)
+    const withheld = new Set(this.#schema?.withheld)
     for (const field of this.#fields) {
       const object = objectLacking(field, this.#state, editor)
       if (object === null) continue
       const id = this.#earlierId(field, object)
-      // A command deleted the field.
-      if (id !== null && this.#known.has(id) && !this.#before.has(id)) continue
+      // A command deleted the field, unless it has never been added.
+      if (id !== null && this.#known.has(id) && !this.#before.has(id)) {
+        if (withheld.has(id)) plan.withheld.push(field)
+        continue
+      }
       const isUnrecorded = this.#schema?.initial === undefined && pathOf(field.id).some(wasUnrecorded)
       if (id === null || this.#before.has(id) || isUnrecorded || replacementOf(field, id) === 'data') plan.withheld.push(field)
       else {
@@ -79,14 +88,17 @@ export class NewFields {
    * Returns a test for whether a field takes the place of one that the previous `initial` had, as a generated key or an edited list of
    * seeds does. That is `data`, unless the earlier field was only a `variable` at the top level.
    */
-  #replacementTest(editor: Editor): (field: Field, earlierId: string) => 'data' | 'variable' | undefined {
+  #replacementTest(
+    editor: Editor,
+    earlierIds: FieldPlan['earlierIds'],
+  ): (field: Field, earlierId: string) => 'data' | 'variable' | undefined {
     const previous = this.#schema?.initial ?? new Map([...this.#known].map((id) => [id, typeOf(this.#before.get(id))]))
     const own = new Set(this.#fields.map(({ id }) => id))
     // The top level holds the program's variables, which come and go independently, unless none of them has stayed. A key that
     // replaced another and is itself replaced at once is generated. So is one that release 0.4.0 would not have added.
     const isGenerated = (id: string, key: string): boolean => this.#schema?.successors?.includes(id) === true || wasUnrecorded(key)
     const isTopStable = [...own].some((id) => previous.has(id))
-    for (const field of this.#fields) own.add(this.#earlierId(field, objectAt(this.#state, field.parent, editor) ?? {}) ?? field.id)
+    for (const id of earlierIds.values()) own.add(id)
     const vacancyOf = (id: string, type: string): string => idOf([...pathOf(id).slice(0, -1), type])
     const vacancies = { data: new Set<string>(), variable: new Set<string>() }
     const deletedKeys = new Set<string>()
@@ -105,13 +117,5 @@ export class NewFields {
       const fills = (kind: keyof typeof vacancies) => [value, undefined].some((each) => vacancies[kind].has(vacancyOf(id, typeOf(each))))
       return deletedKeys.has(key) ? 'data' : (['data', 'variable'] as const).find(fills)
     }
-  }
-
-  #find(id: string, editor: Editor): { readonly value: unknown } | null {
-    const parent = pathOf(id)
-    const key = parent.pop()
-    if (key === undefined) return { value: this.#state }
-    const object = objectAt(this.#state, parent, editor)
-    return object !== null && editor.has(object, key) ? { value: editor.get(object, key) } : null
   }
 }

@@ -14,8 +14,12 @@ type AnyCluster = TestCluster<unknown, unknown, unknown>
 export interface ReplicatedTestOptions<State, Defined>
   extends Definition<State, Defined>,
     Omit<TestClusterOptions<unknown, unknown, unknown>, 'machine' | 'fingerprint' | 'opened'> {
-  /** An earlier release of the program. The cluster starts with it, and then deploys this one. Its `initial` may be a saved state. */
-  readonly from?: Omit<Definition<never, Commands<never>>, 'initial'> & { readonly initial: object }
+  /** An earlier release of the program. The cluster starts with it, and then deploys this one. */
+  readonly from?: Omit<Definition<never, Commands<never>>, 'initial'> & {
+    readonly initial: object
+    /** A state that this release has produced, such as a copy from production. It replaces the state before the deploy. */
+    readonly state?: object
+  }
 }
 
 /** A test cluster for the `initial` and `commands` of `replicate`. Calls go to the leader unless they name a member. */

@@ -60,14 +60,6 @@ describe('a migration and a new field', () => {
     expect(await cluster.read(({ json }) => json)).toEqual([1, 2])
   })
 
-  it('a sum over an object with a new key fails only if the versions show a skipped release', async () => {
-    const migrations = { count: (state: { stock: object; kinds: number }) => (state.kinds = Object.keys(state.stock).length) }
-    const from = { version: 1, initial: { stock: { a: 1 } }, commands }
-    const next = { size: 1, from, initial: { stock: { a: 1, b: 1 }, kinds: 0 }, commands, migrations }
-    await expect(testCluster({ ...next, version: 3 })).rejects.toThrow('depends on state.stock.b')
-    expect(await (await testCluster({ ...next, version: 2 })).read(({ kinds }) => kinds)).toBe(1)
-  })
-
   it.each([
     ['moves', (coupons: object) => coupons, { SUMMER: 5 }, []],
     ['copies', (coupons: object) => ({ ...coupons }), {}, ['state.vouchers.WELCOME', 'state.vouchers.SUMMER']],
@@ -118,22 +110,6 @@ describe('a migration and a new field', () => {
     },
   )
 
-  it('a result that depends on a new field is reported without versions, and fails if they allow a skipped release', async () => {
-    const migrations = { cents: (state: { price: number; inCents?: true }) => state.inCents ?? (state.price *= 100) }
-    const deploy = async (version?: number) => {
-      const from = { version: version && 1, initial: { price: 2 }, commands }
-      const cluster = await testCluster({ size: 1, from, version, initial: { price: 0, inCents: true }, commands, migrations })
-      return [await cluster.read(({ price }) => price), ...cluster.warnings]
-    }
-    expect([await deploy(), await deploy(2)]).toEqual([[200, expect.stringContaining('depends on state.inCents')], [200]])
-    await expect(deploy(3)).rejects.toThrow('depends on state.inCents')
-  })
-
-  it('defaults that are added across a skipped release are reported', async () => {
-    const cluster = await testCluster({ size: 1, from: { version: 1, initial: {}, commands }, version: 3, initial: { fee: 3 }, commands })
-    expect(cluster.warnings).toEqual([expect.stringMatching(/skipped.*state\.fee/)])
-  })
-
   const appending = (names: string[]) => new Map(names.map((name) => [name, (state: { ran: string }) => (state.ran += name)]))
   it.each([
     [['09', '10', '11'], 0],
@@ -145,13 +121,15 @@ describe('a migration and a new field', () => {
     expect([await cluster.read(whole), cluster.warnings.length]).toEqual([{ ran: names.join('') }, warnings])
   })
 
-  it('with a version, migrations whose written order is lost are refused, and a Map keeps it', async () => {
-    const cluster = await single({ ran: '' })
+  it('a Map keeps the written order of migrations, with or without a version', async () => {
     const migrations = appending(['fix', '1'])
-    const unordered = { version: 1, initial: { ran: '' }, commands, migrations: Object.fromEntries(migrations) }
-    await expect(cluster.deploy(unordered)).rejects.toThrow('lists integer keys first')
-    for (const release of [{ ...unordered, migrations }, unordered]) await cluster.deploy(release)
-    expect(await cluster.read(whole)).toEqual({ ran: 'fix1' })
+    for (const [given, ran, warnings] of [
+      [migrations, 'fix1', 0],
+      [Object.fromEntries(migrations), '1fix', 1],
+    ] as const) {
+      const cluster = await (await single({ ran: '' })).deploy({ version: 1, initial: { ran: '' }, commands, migrations: given })
+      expect([await cluster.read(whole), cluster.warnings.length]).toEqual([{ ran }, warnings])
+    }
   })
 
   it('a returned state is refused although a stored field has another type than in initial', async () => {

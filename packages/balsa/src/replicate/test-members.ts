@@ -5,13 +5,15 @@ import { FAIL, hasRule } from '@balsa/raft/internal'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
 import { withTimeout } from './aliases.js'
 import type { CommandMachine } from './command-machine.js'
+import { describeUnfit, migrationFor } from './field-guard.js'
+import { typeOf } from './fields.js'
 import { type Assembly, assemble, commandCalls, type Instance } from './instance.js'
 import { watchCommands } from './legacy/determinism.js'
 import type { InstanceReplica } from './member-context.js'
-import { MISSING_FIELDS, MISSING_FIELDS_HINT } from './migrator.js'
 import { DEFINITION_OPTIONS, type Program, readProgram } from './program.js'
+import { DIRECT, isCollection } from './state/editor.js'
 import type { Code } from './state/transaction.js'
-import { decodeValue, encodeWith } from './values.js'
+import { cloneState, decodeValue, encodeWith } from './values.js'
 
 type AtMember = CallOptions & { readonly member?: number }
 type AnyCluster = TestCluster<unknown, unknown, unknown>
@@ -20,6 +22,19 @@ type Release = Parameters<typeof readProgram>[0]
 
 const HOST = { pause: () => Promise.resolve(), keepAside: () => Promise.reject(new Error('the members have diverged')) }
 
+/** The command that loads a saved state. Every release has it, because below cluster version 3 a restart runs it again. */
+const LOAD = '\0load'
+
+function replaceContents(state: object, saved: object): void {
+  if (Array.isArray(state)) state.length = 0
+  else if (isCollection(state)) state.clear()
+  else for (const key of Object.keys(state)) Reflect.deleteProperty(state, key)
+  for (const [key, value] of isCollection(saved) ? saved.entries() : Object.entries(saved)) {
+    if (isCollection(state)) DIRECT.set(state, key, value)
+    else Reflect.set(state, key as string, value)
+  }
+}
+
 class TestMembers {
   readonly warnings: string[] = []
   readonly instances = new Map<number, Instance | undefined>()
@@ -27,13 +42,17 @@ class TestMembers {
   readonly #deployed = new Map<number, Program>()
   readonly #first: Program
   readonly #maxBytes: number | undefined
+  readonly #saved: object | undefined
   #violation: string | undefined
   /** Set during a deploy, with the error that has stopped the restarted member. */
   #restart: { readonly id: number; error?: BalsaError } | undefined
 
-  constructor(first: Release, maxBytes: number | undefined) {
+  constructor(first: Release, maxBytes: number | undefined, saved: object | undefined) {
     this.#maxBytes = maxBytes
+    this.#saved = saved
     this.#first = this.#read(first)
+    if (saved !== undefined && typeOf(saved) !== typeOf(first.initial))
+      throw new BalsaError('CONFIG', `testCluster: from.state must have the type of from.initial, not ${typeOf(saved)}`)
   }
 
   readonly hooks: Pick<AnyOptions, 'machine' | 'fingerprint' | 'opened'> = {
@@ -68,7 +87,17 @@ class TestMembers {
       this.#throwViolation()
       return result
     }
-    return Object.assign({}, ...cluster.members.map((id) => commandCalls(this.#programOf(id), run))) as object
+    const calls = Object.assign({}, ...cluster.members.map((id) => commandCalls(this.#programOf(id), run))) as object
+    Reflect.deleteProperty(calls, LOAD)
+    return calls
+  }
+
+  /** Replaces the state as the first release's commands would, once the state has recorded that release's fields. */
+  async load(cluster: AnyCluster): Promise<void> {
+    if (this.#saved === undefined) return
+    const isRecorded = (id: number): boolean => this.instances.get(id)?.machine.clusterVersion === this.#first.maxClusterVersion
+    await cluster.until(() => cluster.members.every(isRecorded))
+    await cluster.call({}, 'OUTCOME_UNKNOWN', async ({ id }, call) => this.instances.get(id)?.call(LOAD, [], call))
   }
 
   async untilServing(cluster: AnyCluster, members: readonly number[]): Promise<void> {
@@ -96,9 +125,9 @@ class TestMembers {
       cluster.crash(id)
       throw restart.error
     }
-    const missing = [...new Set(members.flatMap((id) => this.instances.get(id)?.migrator.withheld ?? []))]
-    if (missing.length > 0)
-      throw new BalsaError('INVALID', `deploy: ${MISSING_FIELDS}: ${missing.join(', ')}`, { hint: MISSING_FIELDS_HINT })
+    const unfit = members.flatMap((id) => this.instances.get(id)?.migrator.unfit ?? [])
+    if (unfit[0] !== undefined)
+      throw new BalsaError('INVALID', `deploy: ${[...new Set(unfit.map(describeUnfit))].join('; ')}`, { hint: migrationFor(unfit[0]) })
   }
 
   #programOf(member: number): Program {
@@ -107,7 +136,10 @@ class TestMembers {
 
   #read(release: Release): Program {
     checkOptions('testCluster', release, DEFINITION_OPTIONS, 'CONFIG')
-    const program = readProgram(release, this.#maxBytes)
+    const given = readProgram(release, this.#maxBytes)
+    const saved = this.#saved
+    const load = (state: object): void => replaceContents(state, cloneState(saved ?? {}))
+    const program = saved === undefined ? given : { ...given, commands: { ...given.commands, [LOAD]: load } }
     if (hasRule(program.maxClusterVersion, 'replicatedChanges')) return program
     return { ...program, commands: watchCommands(program.commands, (message) => (this.#violation ??= message)) }
   }
@@ -117,14 +149,18 @@ class TestMembers {
   }
 }
 
-export async function openReplicated(options: Release & Partial<AnyOptions> & { readonly from?: Release }): Promise<object> {
+export async function openReplicated(
+  options: Release & Partial<AnyOptions> & { readonly from?: Release & { readonly state?: object } },
+): Promise<object> {
   const { initial, commands, migrations, version, refuseWhenOutdated, maxClusterVersion, from, ...rest } = options
   if ('machine' in rest) throw new BalsaError('INVALID', 'testCluster: pass either machine, or initial and commands')
   const release = { initial, commands, migrations, version, refuseWhenOutdated, maxClusterVersion }
-  const members = new TestMembers(from ?? release, rest.limits?.maxCommandBytes)
+  const { state: saved, ...first } = { state: undefined, ...(from ?? release) }
+  const members = new TestMembers(first, rest.limits?.maxCommandBytes, saved)
   const { instances, warnings } = members
   const cluster: AnyCluster = await TestCluster.open({ ...rest, ...members.hooks })
   await members.untilServing(cluster, cluster.members)
+  await members.load(cluster)
   if (from !== undefined) await members.deploy(cluster, release, {})
   const [query, status] = [cluster.query.bind(cluster), cluster.status.bind(cluster)]
   const calls = members.commands(cluster, {})

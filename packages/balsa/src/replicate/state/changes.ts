@@ -97,11 +97,46 @@ export function applyChanges(state: object, changes: Changes, editor: Editor, be
   }
 }
 
-/** Returns an object that holds the keys and values which the changes store, without the state's existing objects. */
-export function newValuesOf({ paths, operations }: Changes): object {
-  if (operations.length === 0) return []
-  const existing = Array.from({ length: (decodeValue(paths) as unknown[]).length / 2 + 1 }, () => ({}))
-  return decodeValue(operations, existing) as object
+/** Stands for an existing object of the state in the result of `operationsOf`. The root is null. */
+type Link = { readonly parent: Link; readonly key: unknown } | null
+
+function isAt(link: Link, path: readonly string[]): boolean {
+  let at = link
+  for (const key of path.toReversed()) {
+    if (at?.key !== key) return false
+    at = at.parent
+  }
+  return at === null
+}
+
+/** Lists the operations with their arguments, for inspection. It leaves out those that change the `ignored` properties or their contents. */
+export function operationsOf(
+  changes: Changes,
+  ignored: readonly { readonly parent: readonly string[]; readonly key: string }[] = [],
+): unknown[][] {
+  if (changes.operations.length === 0) return []
+  const links: Link[] = [null]
+  const inside = new Set<Link>()
+  const isIgnored = (link: Link, key: unknown): boolean =>
+    inside.has(link) || ignored.some((property) => property.key === key && isAt(link, property.parent))
+  const paths = decodeValue(changes.paths) as unknown[]
+  for (let at = 0; at < paths.length; at += 2) {
+    const link = { parent: links[paths[at] as number] ?? null, key: paths[at + 1] }
+    if (isIgnored(link.parent, link.key)) inside.add(link)
+    links.push(link)
+  }
+  const root = {}
+  const flat = decodeValue(
+    changes.operations,
+    links.map((link) => link ?? root),
+  ) as unknown[]
+  const operations: unknown[][] = []
+  for (let at = 0; at < flat.length; at += 4) {
+    const [code, object, key] = flat.slice(at, at + 3)
+    const length = code === OPERATION.delete || code === OPERATION.setTime ? 3 : 4
+    if (!isIgnored(object === root ? null : (object as Link), key)) operations.push(flat.slice(at, at + length))
+  }
+  return operations
 }
 
 function applyOperation(editor: Editor, code: unknown, object: object, a: unknown, b: unknown): void {
