@@ -174,7 +174,9 @@ test('commands do not compute with a field that 0.5.0 has withheld, or whose typ
     const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
     const app = await open({ dataDir: join(directory, 'a'), logger, initial, commands, migrations })
     const calls = Object.entries(app.commands).filter(([name]) => names.includes(name))
-    return Promise.all(calls.map(([, call]) => call().catch(({ code }) => code))).finally(() => app.close())
+    const results = await Promise.all(calls.map(([, call]) => call().catch(({ code }) => code)))
+    await app.close()
+    return results
   }
   const old = (await import(pathToFileURL(releasedBuild('0.5.0').index).href)).replicate
   await callAll(old, { stats: { sold: 0, views: 0 }, price: 5 }, {}, ['sell'])

@@ -227,7 +227,9 @@ export const DEFAULTS = {
       for (const instance of [store, other.namespace(`${name}/`)]) instance.cron('tick', '* * * * * *', ticks.handler)
       store.cron('adding', '* * * * * *', (tick) => tick.commit([queue.adding(1)]))
       for (const _ of [1, 2]) queue.work(jobs.handler)
-      return Promise.all([ticks, jobs].map(overlaps)).finally(() => other.close())
+      const seen = await Promise.all([ticks, jobs].map(overlaps)).catch((error) => error)
+      await other.close()
+      return seen
     },
     fromBullmq: true,
     fromBalsa: [false, true],

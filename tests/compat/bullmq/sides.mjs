@@ -12,7 +12,7 @@ export function heldHandler() {
     runs.push(data)
     return new Promise((resolve, reject) => {
       void finished.then(resolve)
-      signal?.addEventListener('abort', () => reject(signal.reason))
+      signal?.addEventListener('abort', () => reject(new Error('aborted')))
     })
   }
   return { runs, handler, finish: () => gate.finish() }

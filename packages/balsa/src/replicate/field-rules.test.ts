@@ -107,7 +107,7 @@ describe('a withheld field', () => {
   it.each<[(state: Counted) => unknown, unknown]>([
     [({ stats }) => (stats.refunds = (stats.refunds ?? 0) + 1), 1],
     [(state) => [(state.stats.log ??= []).push(randomUUID()), (state.total = Math.random())][0], 1],
-    [({ stats }) => (stats.refunds = 7) && ++stats.refunds, 8],
+    [({ stats }) => ++Object.assign(stats, { refunds: 7 }).refunds, 8],
     [({ stats }) => Object.keys({ ...stats }).length, 3],
   ])('lets a command run that supplies the default, sets it or does not name it (%#)', async (change, result) => {
     expect(await (await replaceCounter(change)).cluster.commands.change()).toBe(result)

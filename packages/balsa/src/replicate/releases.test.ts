@@ -181,7 +181,7 @@ class Run {
       mistake === 'retyped' ? set(state, group, key, retyped(state[group]?.[key])) : set(state, group, 'next', value)
     const { initial } = changed(last, mend)
     if (mistake === 'replaced') commands.drop(initial, group, key)
-    const copy: Change = (state) => set(state, group, 'copy', state[group]?.['next'] as Value)
+    const copy: Change = (state) => Object.assign(present(state[group]), { copy: state[group]?.['next'] })
     const having = (migrations: Release['migrations']): Release => ({ ...last, initial, migrations: { ...last.migrations, ...migrations } })
     this.#releases.push(having(mistake === 'copied' ? { copy: { run: copy } } : {}), having({ mend: { run: mend } }))
     const parts = await collect(this.#simulation.instance(1).machine.backup())
