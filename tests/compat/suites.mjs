@@ -13,6 +13,7 @@ export const SUITES = {
   client: () => import('./client.mjs'),
   patroni: () => import('./patroni.mjs'),
   jobs: () => import('./jobs.mjs'),
+  bullmq: () => import('./bullmq.mjs'),
   migrate: () => import('./migrate.mjs'),
   model: () => import('./model.mjs'),
   tls: () => import('./tls.mjs'),
