@@ -33,8 +33,10 @@ const POLL_MS = 2000
 /** The timeout of a poll. It exceeds the time that the member itself waits for its peers' status. */
 const TIMEOUT_MS = 4000
 
-/** Returns the page's host as a `balsactl` endpoint, which always needs a port. */
+/** Returns the endpoints that `balsactl console` has added to the page, or else the page's host. An endpoint always needs a port. */
 function endpoint(): string {
+  const given = document.querySelector<HTMLMetaElement>('meta[name=balsa-endpoints]')
+  if (given !== null) return given.content
   const { protocol, hostname, port } = location
   return protocol === 'https:' ? `https://${hostname}:${port || 443}` : `${hostname}:${port || 80}`
 }
