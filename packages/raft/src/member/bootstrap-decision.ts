@@ -53,6 +53,8 @@ export interface Decision {
   readonly reason: string
   /** The members that are missing if a new cluster is bootstrapped now. */
   readonly unheard?: readonly Peer[]
+  /** Set if the member starts before the wait for all members is over. It must stay silent until `decideDeferred` ends that wait. */
+  readonly isDeferred?: true
 }
 
 export const SETTLE_MS = 3000
@@ -77,6 +79,27 @@ export function decide(given: StartPlan, peers: readonly Peer[]): Decision {
   const decision = informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
   const bootstraps = !plan.joins && decision.outcome === plan.initial && established.length === 0
   return bootstraps ? waitingForAll(plan, peers, decision) : decision
+}
+
+/** Like `decide`, but defers the wait for all members if a peer already runs: their program may be opening them in turn. */
+export function decideOrDefer(plan: StartPlan, peers: readonly Peer[]): Decision {
+  const decision = decide(plan, peers)
+  const { outcome, afterMs, preferredMs = 0, reason } = decision
+  return afterMs === 0 && preferredMs > 0 && runningAmong(peers).length > 0 ? { outcome, afterMs, reason, isDeferred: true } : decision
+}
+
+/** Decides when a deferred wait for all members is over. It prefers to wait forever, so the caller must limit the wait. */
+export function decideDeferred(plan: StartPlan, peers: readonly Peer[]): Decision {
+  const { initial: outcome } = plan
+  const unheard = peers.filter(({ state }) => state === null || !('clusterId' in state) || state.clusterId !== outcome.clusterId)
+  const reason = waitsForAll(unheard)
+  const established = runningAmong(peers).filter(({ state }) => state.established)
+  if (unheard.length === 0 || established.some(({ state }) => state.clusterId === outcome.clusterId)) return { outcome, afterMs: 0, reason }
+  const refusal = established.length > 0 ? decide(plan, peers) : null
+  if (refusal?.outcome instanceof BalsaError) return { ...refusal, reason }
+  // A node with data may invite this member into its own cluster (rivals.ts). One failed probe does not show that it has gone.
+  const mayBringData = established.length > 0 || unheard.some(({ state }) => state?.type === 'starting' && state.hasData === true)
+  return mayBringData ? { outcome, afterMs: Infinity, reason } : { outcome, afterMs: SETTLE_MS, preferredMs: Infinity, reason, unheard }
 }
 
 /** Refuses a list with the address of another kind of program, or of a cluster that states another token. */
@@ -114,7 +137,7 @@ function waitingForAll(
   return { ...decision, preferredMs: waitForAllMs, reason: waitsForAll(unheard), unheard }
 }
 
-export const waitsForAll = (unheard: readonly Peer[]): string =>
+const waitsForAll = (unheard: readonly Peer[]): string =>
   `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
 
 const isOwnAddress = ({ addresses, sameAddress = Object.is }: StartPlan, address: string): boolean =>
@@ -223,11 +246,11 @@ function asUnlisted(plan: StartPlan, peer: Running): Decision {
     return { outcome: new BalsaError('CONFIG', reason, { hint }), afterMs: SETTLE_MS, reason }
   }
   const reason = `${cluster} has no member ${name} yet, only ${listed}`
-  if (joins) return { outcome: { ...initial, clusterId, members: [] }, afterMs: aloneAfterMs, reason }
+  const waiting = `${reason}; call addMember('${name}', '${addresses[0]}') there, or run balsactl member add`
+  if (joins) return { outcome: { ...initial, clusterId, members: [] }, afterMs: aloneAfterMs, reason: waiting }
   const hint = 'Add this member to that cluster first (addMember, or balsactl member add), or correct the member list.'
   const outcome = clusterId === initial.clusterId ? removed({ ...plan, id: initial.memberId }) : new BalsaError('CONFIG', reason, { hint })
-  const call = `addMember('${name}', '${addresses[0]}')`
-  return { outcome, afterMs: Math.max(SETTLE_MS, aloneAfterMs), reason: `${reason}; call ${call} there` }
+  return { outcome, afterMs: Math.max(SETTLE_MS, aloneAfterMs), reason: waiting }
 }
 
 function listMissing(missing: readonly Peer[], joins: boolean): string {

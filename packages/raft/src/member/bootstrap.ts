@@ -3,7 +3,7 @@
  * other, the peers are probed first. Nothing is written before the decision, so wrong options can simply be corrected. The caller
  * holds the directory's lock.
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError, invariant } from '../base/errors.js'
 import { dumpLog } from '../log/dump-log.js'
 import { DEFAULT_SEGMENT_BYTES, createLog } from '../log/durable-storage.js'
 import { findIdentity, homeOf, makeHome, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
@@ -13,11 +13,20 @@ import { findLogDirectory } from '../log/wal-directory.js'
 import type { Clock } from '../ports/clock.js'
 import { forgetPositions } from '../repair/peer-positions.js'
 import { type Configuration, formatId, foundingConfiguration, type Member } from '../base/types.js'
-import { type Decision, decide, type Peer, SETTLE_MS, type StartingPoint, type StartPlan, waitsForAll } from './bootstrap-decision.js'
+import {
+  type Decision,
+  decide,
+  decideDeferred,
+  decideOrDefer,
+  type Peer,
+  type StartingPoint,
+  type StartPlan,
+} from './bootstrap-decision.js'
 import { describePeer, type PeerState } from './cluster-view.js'
 import { requireKind } from './directory-kind.js'
-import type { Discovery, MemberLogger } from './options.js'
+import type { Discovery, ListedPeer, MemberLogger } from './options.js'
 import { refuseForeignData } from './ownership.js'
+import { awaitDecision } from './probe-loop.js'
 import { forgetRivals, hasLeftRival, recordedRivals, rivalError } from './rival-record.js'
 
 export interface BootstrapOptions extends StartPlan, StoreOptions {
@@ -43,8 +52,6 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
   readonly onWaitDeferred?: (() => void) | undefined
 }
 
-const PROBE_INTERVAL_MS = 100
-const POLL_MS = 50
 /** After a stop caused by a second cluster, how long startup waits for that cluster's members to report that they have left it. */
 const RIVAL_WAIT_MS = 10_000
 
@@ -75,112 +82,83 @@ async function fromDirectory(options: BootstrapOptions): Promise<StartingPoint |
   return corrected ?? { clusterId: stored.clusterId, memberId: stored.memberId, members: initial.members }
 }
 
+/** Waits until each peer that was recorded in another cluster has reported that it left it. Throws IDENTITY_MISMATCH otherwise. */
 async function requireRivalsGone(options: BootstrapOptions, stored: StoredIdentity): Promise<void> {
-  const { clock, name, directory } = options
-  let rivals = await recordedRivals(options, stored, options.peers)
+  const { name, directory } = options
+  const rivals = await recordedRivals(options, stored, options.peers)
   if (rivals.length === 0) return
+  // One report suffices, because a peer closes its port for a moment when it joins.
+  const gone = new Set<string>()
+  const remainingOf = <Listed extends ListedPeer>(peers: readonly Listed[]) => peers.filter(({ address }) => !gone.has(address))
   try {
-    for (const untilMs = clock.now() + RIVAL_WAIT_MS; ; ) {
-      const probed = await Promise.all(rivals.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
-      const remaining = probed.filter(({ state }) => !hasLeftRival(stored, name, state))
-      if (remaining.length === 0) return await forgetRivals(options)
-      if (remaining.some(({ state }) => state.type === 'running')) throw rivalError(directory, remaining)
-      if (clock.now() >= untilMs) throw rivalError(directory, remaining, 'ran')
-      rivals = remaining
-      options.onWaiting?.(`another cluster ran at ${rivals.map(describePeer).join(', ')}`)
-      await new Promise<void>((resolve) => clock.setTimer(PROBE_INTERVAL_MS, resolve))
-    }
+    const { error } = await awaitDecision({ ...options, peers: rivals }, (peers) => {
+      for (const { address, state } of peers) if (state !== null && hasLeftRival(stored, name, state)) gone.add(address)
+      return decideOnRivals(directory, remainingOf(peers))
+    })
+    if (error !== null) throw error
   } catch (error) {
-    throw error instanceof BalsaError && error.code === 'DEADLINE' ? rivalError(directory, rivals, 'ran') : error
+    throw error instanceof BalsaError && error.code === 'DEADLINE' ? rivalError(directory, remainingOf(rivals), 'ran') : error
   }
+  await forgetRivals(options)
+}
+
+function decideOnRivals(directory: string, remaining: readonly Peer[]) {
+  const reason = `another cluster ran at ${remaining.map(describePeer).join(', ')}`
+  if (remaining.length === 0) return { error: null, afterMs: 0, reason }
+  const runs = remaining.some(({ state }) => state?.type === 'running') && remaining.every(({ state }) => state !== null)
+  return { error: rivalError(directory, remaining, runs ? 'runs' : 'ran'), afterMs: runs ? 0 : RIVAL_WAIT_MS, reason }
 }
 
 async function discover(options: BootstrapOptions): Promise<StartingPoint> {
-  const { logger, warn = (message) => logger.info({}, message) } = options
+  const { logger, replacementId, onWaitDeferred } = options
   const stopAnswering = await options.answerProbes?.()
+  const decideOn = onWaitDeferred === undefined ? decide : decideOrDefer
   let decision: Decision
   try {
-    decision = await awaitDecision(options)
+    decision = await awaitDecision(options, (peers) => decideOn(options, peers))
   } finally {
     await stopAnswering?.()
   }
-  const { outcome, unheard } = decision
+  const { outcome, unheard, isDeferred } = decision
   if (outcome instanceof BalsaError) throw outcome
-  if (outcome.memberId === options.replacementId) warn(`${options.name} has no data: asking the cluster to replace it`)
+  assertStartingPoint(options, outcome)
+  if (isDeferred === true) onWaitDeferred?.()
+  if (outcome.memberId === replacementId) warn(options, `${options.name} has no data: asking the cluster to replace it`)
   if (outcome.members.length === 0)
     logger.info({ clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }, 'joining the cluster')
   if (unheard !== undefined) warnOfUnheard(options, unheard)
   return outcome
 }
 
-function warnOfUnheard({ logger, warn = (message) => logger.info({}, message) }: BootstrapOptions, unheard: readonly Peer[]): void {
-  const risk = 'if the cluster already exists there, this starts a second, empty history'
-  warn(`bootstrapping a new cluster without having heard from ${unheard.map(describePeer).join(', ')}: ${risk}`)
+/** A wrong starting point would begin a second history, or let a member without data vote. */
+function assertStartingPoint({ initial, replacementId }: StartPlan, { clusterId, memberId, members }: StartingPoint): void {
+  if (members.length === 0) return
+  invariant(memberId !== replacementId, 'a replacement starts without a configuration')
+  invariant(clusterId === initial.clusterId && memberId === initial.memberId, 'a member bootstraps only the cluster of its own list')
 }
 
-const probeAll = (options: BootstrapOptions) =>
-  Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
+function warn(options: BootstrapOptions, message: string): void {
+  if (options.warn === undefined) options.logger.info({}, message)
+  else options.warn(message)
+}
+
+function warnOfUnheard(options: BootstrapOptions, unheard: readonly Peer[]): void {
+  const risk = 'if the cluster already exists there, this starts a second, empty history'
+  warn(options, `bootstrapping a new cluster without having heard from ${unheard.map(describePeer).join(', ')}: ${risk}`)
+}
 
 /**
  * Continues a deferred wait for all members (see `onWaitDeferred`). Resolves to true when it is over, and to false if stopped.
  * @throws CONFIG or DISK_REPLACED, if a listed peer runs another cluster that this member cannot join.
  */
 export async function awaitMembers(options: BootstrapOptions, isStopped: () => boolean): Promise<boolean> {
-  const { clock, initial, waitForAllMs = 0, maxWaitForAllMs = Infinity } = options
-  let unopposedMs = clock.now()
-  for (let untilMs = clock.now() + Math.min(waitForAllMs, maxWaitForAllMs); !isStopped(); ) {
-    const peers = await probeAll(options)
-    const unheard = peers.filter(({ state }) => !('clusterId' in state) || state.clusterId !== initial.clusterId)
-    const hasElected = peers.some(({ state }) => state.type === 'running' && state.established && state.clusterId === initial.clusterId)
-    if (unheard.length === 0 || hasElected) return true
-    const hasRival = unheard.some(({ state }) => state.type === 'running' && state.established)
-    const { outcome, afterMs } = decide(options, peers)
-    if (!hasRival || !(outcome instanceof BalsaError)) unopposedMs = clock.now()
-    else if (clock.now() - unopposedMs >= afterMs) throw outcome
-    // A node with data may invite this member into its own cluster (rivals.ts). One failed probe does not show that it has gone.
-    if (hasRival || unheard.some(({ state }) => state.type === 'starting' && state.hasData === true))
-      untilMs = Math.max(untilMs, clock.now() + SETTLE_MS)
-    if (clock.now() >= untilMs) {
-      warnOfUnheard(options, unheard)
-      return true
-    }
-    options.onWaiting?.(waitsForAll(unheard))
-    await new Promise<void>((resolve) => clock.setTimer(PROBE_INTERVAL_MS, resolve))
-  }
-  return false
-}
-
-async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
-  const { clock, maxWaitForAllMs = Infinity } = options
-  const waitEndsAtMs = clock.now() + maxWaitForAllMs
-  const peers = options.peers.map((peer) => ({ ...peer, state: null as Peer['state'], dueMs: -Infinity }))
-  let wake = (): void => undefined
-  const refresh = async (peer: (typeof peers)[number]): Promise<void> => {
-    peer.dueMs = Infinity
-    peer.state = await options.probe(peer.address)
-    peer.dueMs = clock.now() + PROBE_INTERVAL_MS
-    wake()
-  }
-  for (let held = { afterMs: Infinity, preferredMs: 0, sinceMs: 0 }; ; ) {
-    const decision = decide(options, peers)
-    const { afterMs, preferredMs = 0 } = decision
-    const nowMs = clock.now()
-    if (afterMs !== held.afterMs || preferredMs !== held.preferredMs) held = { afterMs, preferredMs, sinceMs: nowMs }
-    if (nowMs - held.sinceMs >= Math.max(afterMs, nowMs >= waitEndsAtMs ? 0 : preferredMs)) return decision
-    if (options.onWaitDeferred !== undefined && afterMs === 0 && peers.some(({ state }) => state?.type === 'running')) {
-      options.onWaitDeferred()
-      return { outcome: decision.outcome, afterMs, reason: decision.reason }
-    }
-    options.onWaiting?.(decision.reason)
-    await new Promise<void>((resolve) => {
-      const timer = clock.setTimer(POLL_MS, resolve)
-      wake = () => {
-        timer.cancel()
-        resolve()
-      }
-      for (const peer of peers) if (peer.dueMs <= clock.now()) void refresh(peer)
-    })
-  }
+  const { initial, waitForAllMs = 0, maxWaitForAllMs = Infinity } = options
+  const stopped: Decision = { outcome: initial, afterMs: 0, reason: 'stopped' }
+  const loop = { ...options, maxWaitForAllMs: Math.min(waitForAllMs, maxWaitForAllMs) }
+  const decision = await awaitDecision(loop, (peers) => (isStopped() ? stopped : decideDeferred(options, peers)))
+  if (decision.outcome instanceof BalsaError) throw decision.outcome
+  if (decision.unheard !== undefined) warnOfUnheard(options, decision.unheard)
+  return decision !== stopped
 }
 
 /** Returns the configuration of an unused directory, which has no term, vote, entry or snapshot. Null if the directory has been used. */
@@ -205,12 +183,14 @@ async function unusedConfiguration(store: StoreOptions, stored: StoredIdentity):
 async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unused: Configuration): Promise<StartingPoint | null> {
   const logged = unused.members.find(({ id }) => id === stored.memberId)
   if (logged !== undefined && logged.name !== options.name) return null
-  const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, await probeAll(options))
+  const peers = await Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
+  const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, peers)
   // Keep the stored identity instead of failing. Only the handshake can tell whether the peers know this directory or a different one.
   if (outcome instanceof BalsaError) return null
   // A directory that was created to join must not turn into a new cluster because its peers are down.
   if (afterMs > 0 && (options.joins || logged === undefined || options.replacementId !== undefined)) return null
   if (outcome.clusterId === stored.clusterId && outcome.memberId === stored.memberId) return null
+  assertStartingPoint(options, outcome)
   await replaceLog(options, stored, outcome)
   const fields = { clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }
   options.logger.info(fields, 'the earlier bootstrap never completed; starting again with the current options')
