@@ -6,6 +6,7 @@ import { Member, parseConfig, SILENT_LOGGER } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
 import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
+import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
 import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite, type Start } from './sites.js'
 
@@ -36,10 +37,10 @@ it.each<[EntryPoint, string]>([
   if (last === 'empty') await site.erase('m3')
   expect(await (await site.start('m3', { members, replaceLostDisk: last === 'empty' })).add()).toBe(5)
   expect(dialed).toEqual([])
-  expect(site.log()).toContain('shares no address with the log')
+  expect(site.log()).toContain('is given no current peer')
 })
 
-it('takes a balsad without a list for a copy once it has seen its original run, and otherwise for a member that has moved', async () => {
+it('keeps a balsad at a new address away from the cluster, unless --join names a member or the others dial it', async () => {
   const site = await nodeSite('balsad')
   const [m1, , m3] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
   await m3.add()
@@ -47,21 +48,39 @@ it('takes a balsad without a list for a copy once it has seen its original run, 
   await site.copy('m3')
   const errors: string[] = []
   const logger = { ...SILENT_LOGGER, error: (_: object, message: string) => void errors.push(message) }
-  const start = (directory: string) => {
-    const config = parseConfig(['--name=m3', `--data-dir=${site.path(directory)}`, `--listen-peer-urls=http://${site.spare}`], {})
+  const start = (directory: string, address: string, ...flags: string[]) => {
+    const config = parseConfig(['--name=m3', `--data-dir=${site.path(directory)}`, `--listen-peer-urls=http://${address}`, ...flags], {})
     const embedding: EmbeddingOptions = { findPlace: (_, probes) => startingPoint(config, { logger, ...probes }) }
     return Member.start({ ...config, ...embedding, logger, ports: 'peer' })
   }
-  const original = await site.start('m3')
-  await (await start('copy')).close()
-  await original.close()
-  await using copy = await start('copy')
+  await using copy = await start('copy', site.spare)
   await expect.poll(() => copy.replica.role, { timeout: 60_000 }).toBe('preCandidate')
   expect(copy.replica.status().configuration.voters.filter((id) => copy.isConnected(id))).toEqual([])
+  expect(errors).toEqual([expect.stringContaining(`dials nobody, and not m1 (${site.members.m1})`)])
   await copy.close()
-  await using _moved = await start('m3')
+
+  await using joined = await start('m3', site.spare, `--join=${site.firstEndpoint}`)
   await expect.poll(async () => (await m1.view()).addresses, { timeout: 60_000 }).toContain(site.spare)
-  expect(errors.filter((message) => message.includes(`a copy of the member at ${site.members.m3}`))).toHaveLength(2)
+  await joined.close()
+
+  await using updated = await start('m3', site.twinEndpoint)
+  const update = ['member', 'update', 'm3', '--peer', site.twinEndpoint, '--timeout=60s']
+  expect(await balsactl(['--endpoints', site.firstEndpoint, ...update])).toMatchObject({ code: 0 })
+  await updated.whenReady()
+  expect(updated.readiness.ready).toBe(true)
+})
+
+it('names the addresses that it has dialed if all entries of its list change at once', async () => {
+  const site = await nodeSite('openStore')
+  const [first] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  await first.close()
+  const [m1 = '', m2 = '', m3 = ''] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  await expect(site.start('m1', { members: { m1, m2, m3 }, givesUp: true })).rejects.toMatchObject({
+    code: 'DEADLINE',
+    message: expect.stringContaining(`dials only m2 (${m2}), m3 (${m3}), and not m2 (${site.members.m2})`),
+    hint: expect.stringContaining('change one entry with each restart'),
+  })
+  expect(await (await site.start('m1', { members: { m1 } })).add()).toBe(1)
 })
 
 it('finds members by name in a list that is spelled differently, if their ids do not derive from their names', async () => {

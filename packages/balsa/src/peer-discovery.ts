@@ -72,7 +72,8 @@ export async function findPlace(ports: NodePorts, cluster: Cluster | null, given
     ...(await findStartingPoint({ ...timed, onWaitDeferred })),
     name: own.name,
     awaitMembers: wait,
-    list: { clusterId, members: founding, addresses: [own, ...peers].map(({ address }) => address) },
+    onObstacle: (obstacle) => void (opening.obstacle = obstacle),
+    list: { members: founding, addresses: [own, ...peers].map(({ address }) => address) },
     growth: { formerName: DEFAULT_IDENTITY.name, listedClusterId: clusterId },
     discovery: { ...timed, findAgain: mayRejoin || wait !== undefined ? () => findStartingPoint(plan) : undefined },
   }

@@ -13,7 +13,7 @@ import {
   tokenIdOf,
 } from '@balsa/host/internal'
 import { asMemberId, BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
-import { type BootstrapOptions, type Discovery, findStartingPoint, ownEntry, type PeerState } from '@balsa/raft/internal'
+import { type BootstrapOptions, type Discovery, entryOf, findStartingPoint, ownEntry, type PeerState } from '@balsa/raft/internal'
 import { drawId, formatId, type Logger, type ServerConfig } from '@balsa/server'
 import { httpGet } from '../http-get.js'
 
@@ -57,12 +57,12 @@ export async function startingPoint(config: ServerConfig, options: StartingPoint
   const start = { ...(await findStartingPoint(plan)), name: config.name, discovery }
   if (isEmpty && !plan.joins) await requireListedHere(config, options)
   if (isEmpty) return start
-  if (config.join.length > 0) await checkSame(plan, start)
+  const joinedAddresses = config.join.length > 0 ? await addressesAtJoin(plan, start) : []
   if (config.state === 'new' && config.clusterId !== start.clusterId) {
     const fields = { clusterId: formatId(start.clusterId), memberId: formatId(start.memberId) }
     options.logger.info(fields, 'using the cluster and member ids from the data directory; the bootstrap flags are ignored')
   }
-  return start
+  return { ...start, joinedAddresses }
 }
 
 /** `responses` holds each peer's latest response to a member that joins. */
@@ -152,14 +152,18 @@ async function requireListedHere({ members, memberId, advertisePeer, name }: Ser
   })
 }
 
-/** Throws IDENTITY_MISMATCH if the first --join member to respond reports other IDs than the directory holds. */
-async function checkSame(plan: BootstrapOptions, stored: Identity): Promise<void> {
+/**
+ * Returns the peer addresses that the first --join member to respond dials. If it is part of a copy, these exclude the original's.
+ * @throws IDENTITY_MISMATCH if that member reports other IDs than the directory holds.
+ */
+async function addressesAtJoin(plan: BootstrapOptions, stored: Identity): Promise<readonly string[]> {
   for (const { address } of plan.peers) {
     const state = await plan.probe(address)
     if (state.type !== 'running') continue
     const id = ownEntry(plan, state)?.id ?? stored.memberId
     const isSameCluster = state.clusterId === stored.clusterId
-    if (isSameCluster && id === stored.memberId) return
+    const dialed = state.members.filter((member) => state.former?.includes(entryOf(member)) !== true)
+    if (isSameCluster && id === stored.memberId) return dialed.map((member) => member.address)
     const problem = isSameCluster
       ? `the cluster knows ${plan.name} as member ${formatId(id)}`
       : `${address} belongs to cluster ${formatId(state.clusterId)}`
@@ -168,4 +172,5 @@ async function checkSame(plan: BootstrapOptions, stored: Identity): Promise<void
       hint: 'Correct --join, --name or --data-dir. If that member was replaced or removed, keep this directory and start on a new one.',
     })
   }
+  return []
 }

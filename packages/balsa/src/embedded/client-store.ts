@@ -12,12 +12,10 @@ import type { BackupInfo, StoreStatus } from './management-types.js'
 import type { ManagementRequest } from './management.js'
 import type { BackupRequest } from './membership-calls.js'
 import { type MembershipAdmin, manageMembership } from './membership-requests.js'
-import { DEFAULT_OPEN_TIMEOUT_MS, type OpenContext } from './opening.js'
+import { DEFAULT_OPEN_TIMEOUT_MS, type OpenContext, ReasonLog, WARN_AFTER_MS } from './opening.js'
 import type { OpenStoreOptions } from './store-options.js'
 
 type Options = Partial<OpenStoreOptions>
-
-const WARN_AFTER_MS = 5000
 
 /** A backend that reports its end: `close`, or the replacement of the cluster. */
 class StoppingBackend extends ClusterBackend {
@@ -63,7 +61,8 @@ export class ClientStore extends ManagedStore {
     const role = `this instance is a client, because ${id ? `members does not list ${JSON.stringify(id)}` : 'it has no id'}`
     const waiting = (): string => [`${role}, and it reaches no quorum`, ...access.failures].join('; ')
     const store = new ClientStore(access, options)
-    const timer = setTimeout(() => context.warn(`openStore is waiting: ${waiting()}`), WARN_AFTER_MS)
+    const log = new ReasonLog('openStore', context.warn)
+    const timer = setInterval(() => log.report(waiting()), WARN_AFTER_MS)
     try {
       const call = { deadlineMs: openTimeoutMs, signal: context.signal }
       const view = await store.#admin.members(call)
@@ -78,7 +77,7 @@ export class ClientStore extends ManagedStore {
       await store.close()
       throw isDeadline(cause) ? new BalsaError('DEADLINE', message, { hint, cause }) : cause
     } finally {
-      clearTimeout(timer)
+      clearInterval(timer)
     }
   }
 

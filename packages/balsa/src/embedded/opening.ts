@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
-import { LOST_WRITES } from '@balsa/raft/internal'
+import { LOST_WRITES, type Obstacle } from '@balsa/raft/internal'
 import { type Logger, SILENT_LOGGER } from '@balsa/server'
 import { COMPACTED_EARLY } from '@balsa/service/internal'
 
@@ -34,9 +34,30 @@ export const errorsAsWarnings = (warn: (message: string) => void): Logger => ({
 
 export const DEFAULT_OPEN_TIMEOUT_MS = 30_000
 const POLL_MS = 50
-const WARN_AFTER_MS = 5000
+export const WARN_AFTER_MS = 5000
+/** The least time between two warnings, because the errors of unreachable peers may alternate. */
+const WARN_GAP_MS = 2000
 const HINT =
   'Start a majority of the members with the same secret or certificates, and check that they reach each other. openTimeoutMs sets the wait.'
+
+/** Warns of the reason for a wait whenever it differs from the last one that was shown. */
+export class ReasonLog {
+  readonly #call: string
+  readonly #warn: OpenContext['warn']
+  #shown = { reason: '', atMs: -Infinity }
+
+  constructor(call: string, warn: OpenContext['warn']) {
+    this.#call = call
+    this.#warn = warn
+  }
+
+  report(reason: string): void {
+    const nowMs = performance.now()
+    if (reason === this.#shown.reason || nowMs - this.#shown.atMs < WARN_GAP_MS) return
+    this.#shown = { reason, atMs: nowMs }
+    this.#warn(`${this.#call} is waiting: ${reason}`)
+  }
+}
 
 /** Tracks what an opening member is waiting for, so that a timeout or abort error can name it. */
 export class Opening {
@@ -44,12 +65,15 @@ export class Opening {
   readonly #context: OpenContext
   readonly timeoutMs: number
   #blockedSinceMs: number | null = null
-  #warned = false
+  readonly #log: ReasonLog
+  /** A cause that the member's start has found. It keeps the member from every peer, so it replaces the usual reason and hint. */
+  obstacle: Obstacle | null = null
 
   constructor(call: string, context: OpenContext, timeoutMs: number) {
     this.#call = call
     this.#context = context
     this.timeoutMs = timeoutMs
+    this.#log = new ReasonLog(call, context.warn)
   }
 
   /** Pauses briefly while other members are missing. Throws the errors of `check`. */
@@ -64,17 +88,16 @@ export class Opening {
     this.#blockedSinceMs ??= performance.now()
     const waitedMs = performance.now() - this.#blockedSinceMs
     if (waitedMs >= this.timeoutMs)
-      throw new BalsaError('DEADLINE', `${this.#call} timed out after ${this.timeoutMs} ms: ${reason}`, { hint: HINT })
+      throw new BalsaError('DEADLINE', `${this.#call} timed out after ${this.timeoutMs} ms: ${reason}`, {
+        hint: this.obstacle?.hint ?? HINT,
+      })
     this.report(reason)
   }
 
-  /** Warns once, if opening has been blocked for long. */
+  /** Warns if opening has been blocked for long, and again whenever the reason changes. */
   report(reason: string): void {
     this.#blockedSinceMs ??= performance.now()
-    if (performance.now() - this.#blockedSinceMs >= WARN_AFTER_MS && !this.#warned) {
-      this.#warned = true
-      this.#context.warn(`${this.#call} is waiting: ${reason}`)
-    }
+    if (performance.now() - this.#blockedSinceMs >= WARN_AFTER_MS) this.#log.report(reason)
   }
 
   /** Pauses briefly, or until `done`, while work such as catching up makes progress. Resets the timeout. Throws ABORTED. */

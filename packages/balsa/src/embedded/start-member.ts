@@ -75,6 +75,6 @@ async function untilReady(member: Member, opening: Opening): Promise<void> {
     if (ready && votersOutgoing.length === 0 && joining.every((entry) => entry.id !== id)) return
     const missing = members.filter((peer) => peer.id !== id && !member.isConnected(peer.id)).map(describePeer)
     if (leaderId !== null || members.length === 1) await opening.progressing(reason, firstReady)
-    else await opening.blocked(missing.length === 0 ? reason : `no quorum; missing ${missing.join(', ')}`)
+    else await opening.blocked(missing.length === 0 ? reason : `no quorum; ${opening.obstacle?.reason ?? `missing ${missing.join(', ')}`}`)
   }
 }

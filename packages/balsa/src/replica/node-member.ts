@@ -131,7 +131,7 @@ function clusterNetwork(
   const mayBeStale = !cluster.joins && place.clusterId === clusterIdOf(token, founding) && formatAddress(listen) !== own.address
   const settings = () => ({ addressHints: new Map(founding.map(({ id, address }) => [id, address])), onEvent: transportLog(ports.logger) })
   return {
-    ...networkOf({ ...ports, place, settings, access: accessOf(cluster), address: own.address }),
+    ...networkOf({ ...ports, place, settings, access: accessOf(cluster), address: own.address, isAddressKnown: !mayBeStale }),
     advertise: mayBeStale ? undefined : { peer: own.address },
   }
 }

@@ -1,8 +1,17 @@
 /** The peer network of a member on Node.js. */
 import type { BalsaError, Lane, Member, MemberId, TransportHandlers } from '@balsa/raft'
-import { entryOf, type MemberNames, type MemberNetwork, type MemberPorts, type TransportParts } from '@balsa/raft/internal'
+import {
+  entryOf,
+  type FormerAddresses,
+  type FormerAddressPorts,
+  formerAddresses,
+  type MemberNames,
+  type MemberNetwork,
+  type MemberPorts,
+  type TransportParts,
+} from '@balsa/raft/internal'
+import { sameAddress } from '../net/same-address.js'
 import { TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
-import { type FormerAddresses, formerAddresses } from './former-addresses.js'
 import { aloneAfterMs } from './own-directory.js'
 import { emptyJson, type PeerAccess, PROBE_TIMEOUT_MS, probePeer, probesOn, viewJson } from './peer-probes.js'
 import type { Place } from './place.js'
@@ -13,6 +22,8 @@ interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'fileSystem' | 'cl
   readonly names: MemberNames
   /** The address at which peers dial this member. */
   readonly address: string
+  /** False if the options do not say where this member is, so that `address` is only a default. */
+  readonly isAddressKnown: boolean
   /** Returns the entry point's own settings for the next transport. */
   settings(): Pick<TcpTransportOptions, 'addressHints' | 'clientAddress' | 'limits' | 'onClient' | 'onEvent' | 'onRoundTrip'>
   onTransport?(transport: MemberTransport): void
@@ -29,6 +40,13 @@ export function networkOf(plan: NetworkPlan): MemberNetwork {
       return transport
     },
   }
+}
+
+function formerAddressPorts(plan: NetworkPlan, identity: TransportParts['identity']): FormerAddressPorts {
+  const { name, list, discovery, joinedAddresses } = plan.place
+  const given = [plan.address, discovery?.addresses ?? [], list?.addresses ?? [], joinedAddresses ?? []].flat()
+  const listed = list?.members.filter((member) => member.name !== name) ?? []
+  return { ...plan, identity, given: plan.isAddressKnown ? given : null, listed, sameAddress, discovery }
 }
 
 /** Dials no former address, and stays silent while a new cluster waits for all its members. */
@@ -74,7 +92,8 @@ export class MemberTransport extends TcpTransport {
   }
 
   override async start(handlers: TransportHandlers): Promise<void> {
-    this.#former = await formerAddresses(this.#plan, this.#identity, this.#logged[0])
+    this.#former = await formerAddresses(formerAddressPorts(this.#plan, this.#identity), this.#logged[0])
+    if (this.#former.obstacle !== null) this.#plan.place.onObstacle?.(this.#former.obstacle)
     if (this.#state !== 'closed') await this.#former.save()
     this.setPeers(...this.#logged)
     await super.start(handlers)
@@ -92,6 +111,11 @@ export class MemberTransport extends TcpTransport {
     const own = members.find((member) => member.id === this.#identity.memberId)
     const other = members.find((member) => member.id === id)
     return own === undefined || removed.includes(id) || other?.address === own.address
+  }
+
+  /** The entries (see `entryOf`) that this member does not dial. */
+  get formerEntries(): readonly string[] {
+    return [...(this.#former?.entries ?? [])]
   }
 
   /** Like `clientAddressOf`, but null if the configuration's client address must not be used instead: clients would reach the original. */

@@ -1,8 +1,14 @@
 /** Connects the decision whether a member bootstraps, joins or restarts (raft/member/bootstrap.ts) to the peer port. */
-import type { BootstrapOptions, ClusterView, Discovery, Growth, StartingPoint } from '@balsa/raft/internal'
+import type { Member } from '@balsa/raft'
+import type { BootstrapOptions, ClusterView, Discovery, Growth, Obstacle, StartingPoint } from '@balsa/raft/internal'
 import { sameAddress } from '../net/same-address.js'
-import type { MemberList } from './former-addresses.js'
 import { emptyJson, OPENING_JSON, PROBE_TIMEOUT_MS, probePeer, type Probes } from './peer-probes.js'
+
+export interface MemberList {
+  readonly members: readonly Member[]
+  /** Every peer address in the options, this member's included. */
+  readonly addresses: readonly string[]
+}
 
 /** Which cluster and member a process starts as, and what it knows about its peers. */
 export interface Place extends StartingPoint {
@@ -11,6 +17,10 @@ export interface Place extends StartingPoint {
   readonly discovery?: Discovery
   /** Absent if the options list no members. */
   readonly list?: MemberList | undefined
+  /** The peer addresses that the members named by `--join` dial. They count as given, like those of a list. */
+  readonly joinedAddresses?: readonly string[]
+  /** Called if the member dials no address in its log. */
+  readonly onObstacle?: (obstacle: Obstacle) => void
   /** If present, the member must send nothing to its peers until this resolves to true. */
   readonly awaitMembers?: ((isStopped: () => boolean) => Promise<boolean>) | undefined
 }

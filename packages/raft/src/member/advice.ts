@@ -10,6 +10,12 @@ export interface Subject {
   readonly directory: string
 }
 
+/** Why a member cannot reach its peers, and what to do about it. */
+export interface Obstacle {
+  readonly reason: string
+  readonly hint: string
+}
+
 function replaceCall({ kind, name }: Subject): string {
   const call = `replaceMember(${JSON.stringify(name)}) on another instance`
   return kind === 'store' ? `balsactl member replace ${name} (with openStore: ${call})` : call

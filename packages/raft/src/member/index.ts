@@ -3,6 +3,8 @@ export { awaitMembers, type BootstrapOptions, findStartingPoint } from './bootst
 export { ownEntry, type StartingPoint } from './bootstrap-decision.js'
 export { areOtherTokens, type ClusterView, describePeer, type ListedMember, type PeerState, roleOf } from './cluster-view.js'
 export { isSingleNodeDirectory, REPLICATE_TAG, type StateKind } from './directory-kind.js'
+export type { Obstacle } from './advice.js'
+export { type FormerAddresses, type FormerAddressPorts, formerAddresses } from './former-addresses.js'
 export { atLeader, changesAtLeader, type LeaderCall, transfersAtLeader } from './leader-calls.js'
 export { Lifecycle } from './lifecycle.js'
 export type * from './options.js'

@@ -210,6 +210,7 @@ function storeNetwork(host: MemberHost, place: Place, newest: Newest): MemberNet
       place,
       access: accessOf(options, clock),
       address: advertisedPeerAddress(options),
+      isAddressKnown: advertisePeer !== undefined || place.list !== undefined,
       onTransport: (transport) => void (newest.transport = transport),
       settings: () => ({
         ...peerNetwork(options, newest.metrics?.peers),

@@ -22,9 +22,9 @@ export const accessOf = (options: MemberOptions, clock: Clock): PeerAccess => ({
 
 /** Returns the configured member list. A sole entry counts only if the user wrote it, because that is also the default. */
 export function listOf(options: MemberOptions & { readonly hasMemberList?: boolean }): Place['list'] {
-  const { members, peerAddresses, advertisePeer, hasMemberList = members.length > 1, clusterId } = options
+  const { members, peerAddresses, advertisePeer, hasMemberList = members.length > 1 } = options
   const addresses = [advertisePeer ?? [], ...members.map(({ id, address }) => [address, ...(peerAddresses?.get(id) ?? [])])].flat()
-  return hasMemberList ? { clusterId, members, addresses } : undefined
+  return hasMemberList ? { members, addresses } : undefined
 }
 
 /** Returns the network options of the peer transport. `metrics` is absent while the transport runs without a replica. */

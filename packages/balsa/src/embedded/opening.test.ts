@@ -1,0 +1,24 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { Opening } from './opening.js'
+
+it('warns of a long wait, and again whenever its reason changes, but at most every two seconds', () => {
+  const now = vi.spyOn(performance, 'now')
+  onTestFinished(() => now.mockRestore())
+  const warnings: string[] = []
+  const context = { signal: new AbortController().signal, logger: undefined, warn: (message: string) => void warnings.push(message) }
+  const opening = new Opening('openStore', context, Infinity)
+  const reasons = {
+    0: 'early',
+    5000: 'no cluster',
+    9000: 'no cluster',
+    10_000: 'not added',
+    10_500: 'passing',
+    11_000: 'last',
+    12_000: 'last',
+  }
+  for (const [atMs, reason] of Object.entries(reasons)) {
+    now.mockReturnValue(Number(atMs))
+    opening.check(reason)
+  }
+  expect(warnings).toEqual(['no cluster', 'not added', 'last'].map((reason) => `openStore is waiting: ${reason}`))
+})
