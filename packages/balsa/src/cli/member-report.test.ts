@@ -37,6 +37,15 @@ const report = (name: string, members: MemberReport['members'], more: Partial<Me
 const listed = (name: string, clientAddress: string) => ({ id: `id-${name}`, name, address: 'peer', clientAddress })
 
 describe('status', () => {
+  it('shows an unfinished replacement', async () => {
+    const [port = 0] = await freePorts(1)
+    const endpoint = `127.0.0.1:${port}`
+    const members = [listed('n1', endpoint), { ...listed('n1', endpoint), id: 'new', role: 'learner' }]
+    await serve(port, JSON.stringify(report('n1', members, { role: 'leader' })))
+    const { err } = await run(['status', '--endpoints', endpoint])
+    expect(err).toContain('warning: the replacement of n1 (id-n1) by a new member (new) has not finished')
+  })
+
   it('warns of divergence that a member reports or that the state hashes show', async () => {
     const [a = 0, b = 0] = await freePorts(2)
     const divergence = { text: 'the state differs from that of n1 at index 4' }

@@ -117,13 +117,25 @@ function withUnlocated(reports: readonly EndpointReport[], unlocated: MemberRepo
 /** `status` and `doctor` warn when less disk space than this is free. The log, or one flush of the tables, can need this much. */
 export const LOW_DISK_BYTES: number = 256 * 1024 * 1024
 
-/** Describes problems for the operator: mixed clusters, no leader, divergence and low disk space. */
+/** Two members share a name only while the one that is listed later replaces the other. */
+function unfinishedReplacements(alive: readonly MemberReport[]): readonly string[] {
+  const { members = [] } = alive.find(({ role }) => role === 'leader') ?? alive[0] ?? {}
+  return members.flatMap(({ id, name }, at) => {
+    const former = members.slice(0, at).find((other) => other.name === name)
+    if (name === '' || former === undefined) return []
+    const ending = 'If the new member has run and stays silent while the former one responds, the leader drops it'
+    return `the replacement of ${name} (${former.id}) by a new member (${id}) has not finished. ${ending}`
+  })
+}
+
+/** Describes problems for the operator: mixed clusters, no leader, unfinished replacements, divergence and low disk space. */
 export function warnings(reports: readonly EndpointReport[]): readonly string[] {
   const found: string[] = []
   const alive = reports.flatMap(({ status }) => (status === null ? [] : [status]))
   const clusters = new Set(alive.map(({ clusterId }) => clusterId))
   if (clusters.size > 1) found.push(`the endpoints belong to different clusters: ${[...clusters].join(', ')}`)
   else if (alive.length > 0 && !alive.some(({ role }) => role === 'leader')) found.push('no leader among the members that answered')
+  found.push(...unfinishedReplacements(alive))
   for (const { name, divergence } of alive) {
     if (divergence !== undefined && divergence !== null)
       found.push(`${name} reports: ${divergence.text}; see "Diverged members" in docs/troubleshooting.md`)

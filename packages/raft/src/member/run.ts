@@ -15,6 +15,7 @@ import { LOG_SPACE, type SpaceKeeper } from '../space/space-keeper.js'
 import { APPLIED_RECORD, RECOVERY } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../base/types.js'
+import { dropAbandonedReplacements } from './abandoned-replacements.js'
 import { directoryGone, diskReplaced, InvitedError, removed, type Subject } from './advice.js'
 import { withAnnouncedAddress } from './announced-address.js'
 import { type ClusterView, describePeer, viewOf } from './cluster-view.js'
@@ -172,6 +173,7 @@ export class Run implements RunContext {
     this.#watch(this.#consensus)
     this.#watchRivals(this.#consensus)
     if (network !== null) grantReplacements({ replica, clock, electionTimeoutMs, network })
+    dropAbandonedReplacements({ replica, clock, logger, electionTimeoutMs, hasMet: (id) => peers.known(id) !== null })
     if (discovery?.replacementId !== undefined)
       this.replacement = new ReplacementRequest({ ...this.#ports, discovery }, replica, electionTimeoutMs)
     return { replica, storage }
