@@ -1,6 +1,7 @@
 /** Ordinary mistakes in a deploy: a missing volume, and a list for staging with an address of production. Also the restore afterwards. */
 import { existsSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
+import { SILENT_LOGGER } from '@balsa/server'
 import { connect, openStore } from 'balsa'
 import { freePorts } from 'test-ports'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -83,8 +84,7 @@ it('keeps a client that states a token away from a cluster that states another',
 
   const warnings: string[] = []
   const stop = new AbortController()
-  const ignore = () => undefined
-  const logger = { debug: ignore, info: ignore, error: ignore, warn: (_: object, message: string) => void warnings.push(message) }
+  const logger = { ...SILENT_LOGGER, warn: (_: object, message: string) => void warnings.push(message) }
   const opening = openStore({ members: { m2 }, secret, clusterToken: 'staging', clientIfUnlisted: true, logger, signal: stop.signal })
   await expect.poll(() => warnings[0], LONG_TIMEOUT).toContain(`not using the member at ${m2}, which states another clusterToken`)
   stop.abort()
@@ -101,4 +101,35 @@ it('makes all members voters after the documented restore', async () => {
   const [first, second] = await Promise.all(NAMES.map((name) => site.start(name, { ...HEALS, join: true })))
   await first?.close()
   expect(await second?.add()).toBe(4)
+})
+
+it('gets three voters back by the steps that recover prints for an application', async () => {
+  const site = await nodeSite('openStore')
+  const secret = 's'.repeat(32)
+  const warnings: string[] = []
+  const logger = { ...SILENT_LOGGER, warn: (_: object, message: string) => void warnings.push(message) }
+  const open = async (id: string, join = true) => {
+    const options = { members: site.members, secret, join, ...HEALS, logger, worker: false, openTimeoutMs: Infinity, deadlineMs: 60_000 }
+    const store = await openStore({ ...options, id, dataDir: site.path(id) })
+    onTestFinished(() => store.close())
+    return store
+  }
+  const stores = await Promise.all(NAMES.map((id) => open(id, false)))
+  await stores[0]?.increment('n')
+  await Promise.all(stores.map((store) => store.close()))
+  await Promise.all([site.erase('m2'), site.erase('m3')])
+  const recover = ['recover', '--data-dir', site.path('m1')]
+  const { clusterId } = JSON.parse((await balsactl([...recover, '--dry-run', '-o', 'json'])).out) as { clusterId: string }
+  const { out } = await balsactl([...recover, '--yes', clusterId])
+  expect(out).toContain(`addMember("m2", "${site.members.m2}")`)
+
+  const [first, ...others] = [open('m1'), open('m2'), open('m3')]
+  await expect.poll(() => warnings.join(), LONG_TIMEOUT).toContain(`call addMember('m3', '${site.members.m3}') there`)
+  for (const [, command = ''] of out.matchAll(/balsactl (--endpoints peer:.*)/g)) {
+    const added = await balsactl([...command.split(' '), '--timeout=60s'], { environment: { BALSA_SECRET: secret } })
+    expect(added, added.err).toMatchObject({ code: 0 })
+  }
+  const [second] = await Promise.all(others)
+  await (await first).close()
+  expect(await second.increment('n')).toBe(2)
 })

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { crc32, type DataDirectory, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
-import { BalsaError, type Identity, refoundStore } from '@balsa/raft'
+import { BalsaError, type Identity, refoundStore, shellWord } from '@balsa/raft'
 import { drawId, escapeControl, formatId } from '@balsa/server'
 import { EXIT, type ExitCode, firstLine, type Io } from '../io.js'
 import { insecureWarning, startCommand } from '../membership.js'
@@ -136,14 +136,39 @@ function startLine({ kept, configuration }: RecoveryPlan, secure = false): strin
   return startCommand(own, { secure, dataDir: kept.directory })
 }
 
+/** A directory does not record whether an application or balsad has run it, so the steps for both are printed. */
+function applicationSteps({ kept, configuration }: RecoveryPlan): string {
+  const [own] = configuration.members
+  const former = kept.survey.configuration
+  // Leave out learners and witnesses, which these commands would add as full voters.
+  const voters = former.members.filter(({ id }) => former.voters.includes(id) && !former.witnesses.includes(id))
+  const lost = voters.filter(({ id, name }) => id !== own?.id && name !== '')
+  const start = `If an application ran this member (openStore, replicate or Replica.open):
+  1. Start it with this directory and its usual options.
+`
+  if (own === undefined || lost.length === 0) return start
+  const calls = lost.map(({ name, address }) => `addMember(${JSON.stringify(name)}, ${JSON.stringify(address)})`)
+  const commands = lost.map(({ name, address }) => ['balsactl', '--endpoints', `peer://${own.address}`, 'member', 'add', name, address])
+  const indented = (lines: readonly string[]): string => lines.map((line) => `       ${escapeControl(line)}`).join('\n')
+  return `${start}  2. Start the other members with their usual options and empty directories. They wait to be added.
+  3. Add them one at a time, on any running instance:
+${indented(calls)}
+     For a store with a secret, these commands do the same, with the secret in BALSA_SECRET:
+${indented(commands.map((words) => words.map(shellWord).join(' ')))}
+`
+}
+
 function done(plan: RecoveryPlan, { clusterId, memberId }: Identity): string {
   const warning = insecureWarning(startLine(plan))
   return `${escapeControl(plan.kept.directory)} is cluster ${formatId(clusterId)} now, with ${nameOf(plan.configuration, memberId)} as its only member.
-Start it as before, but without --join:
+Keep the other members' old directories, which may hold lost writes, but never start them again.
+
+${applicationSteps(plan)}
+If balsad ran this member, start it as before, but without --join:
   ${startLine(plan)}
 or, if it used TLS:
   ${startLine(plan, true)}
-${warning === null ? '' : `Warning: ${warning}\n`}Then add new members, each with a new data directory. Keep the old ones, which may hold lost writes, but never start them again:
+${warning === null ? '' : `Warning: ${warning}\n`}Then add new members, each with a new data directory:
   balsactl member add NAME PEER_ADDRESS
 `
 }
