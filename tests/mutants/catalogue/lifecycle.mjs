@@ -69,6 +69,24 @@ export const lifecycle = [
     swarm: ['replacement'],
   },
   {
+    key: 'LH7',
+    title: 'an abandoned replacement stays forever',
+    patches: [['raft/member/abandoned-replacements', 'if (id !== undefined)', 'if (false)']],
+    swarm: ['replacement'],
+  },
+  {
+    key: 'LA1',
+    title: 'a member sends only on connections that it has dialed',
+    patches: [['raft/wire/handshake', "hasRule(version, 'reverseConnections')", 'false']],
+    swarm: ['addresses'],
+  },
+  {
+    key: 'LA2',
+    title: 'a copy without a list counts as a member that has moved',
+    patches: [['raft/member/former-addresses', 'given !== null && isMemberWithPeers', 'ports.listed.length > 0 && isMemberWithPeers']],
+    swarm: ['addresses'],
+  },
+  {
     key: 'LF1',
     title: 'a member does not inspect its files while it runs',
     patches: [['raft/member/watched-file', "return status.isAtPath ? null : 'removed or replaced';", 'return null;']],

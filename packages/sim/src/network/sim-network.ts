@@ -15,6 +15,7 @@ import {
 import { MESSAGE_TYPES } from '@balsa/raft/internal'
 import type { Coverage } from '../world/coverage.js'
 import type { Admission, Refusal } from './admission.js'
+import type { Dialing } from './dialing.js'
 import { cancel, type EventOwner, type Scheduler } from '../world/scheduler.js'
 
 /** The conditions of the peer network. A change affects only messages sent afterwards. */
@@ -102,6 +103,8 @@ export class SimNetwork {
   readonly #transports = new Map<number, SimTransport>()
   /** Whether peers refuse a removed member and tell it so. If false, only the Raft protocol protects them from it. */
   tellsRemoved = true
+  /** If null, every member can dial every other, whatever its address. */
+  dialing: Dialing | null = null
 
   /** Called for each message that is sent, before any fault applies. */
   onSend: ((from: number, to: number, message: Uint8Array) => void) | null = null
@@ -348,7 +351,7 @@ class SimTransport implements Transport {
   send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
     if ((commonVersion(this.versions, this.#network.transportOf(to)?.versions ?? this.versions) ?? 0) < version) return
     const known = this.#peers.includes(to) || (this.#callers.has(to) && !this.#removed.has(to))
-    if (!this.owner.alive || !known) return
+    if (!this.owner.alive || !known || this.#network.dialing?.connects(this.id, to) === false) return
     this.#network.link(this.id, to).clusterId = this.admission?.clusterId
     this.#network.send(this.id, to, lane, message, this.admission?.incarnation ?? 0)
   }

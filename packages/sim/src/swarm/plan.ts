@@ -32,6 +32,7 @@ export const PROFILES = [
   'recreated',
   'growth',
   'replacement',
+  'addresses',
   'touched',
   'cache',
   'space',
@@ -239,7 +240,7 @@ const BY_REMAINDER: Readonly<Record<number, Profile>> = {
 }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
-  const reserved = BY_REMAINDER[seed % 20]
+  const reserved = seed % 40 === 33 ? 'addresses' : BY_REMAINDER[seed % 20]
   // These two profiles take no seed that enables authentication, or too few of those would remain.
   const unreserved = reserved === 'replacement' || reserved === 'cache' ? drawWith(seed, wanted, undefined) : null
   return unreserved?.service?.access === true ? unreserved : drawWith(seed, wanted, reserved)

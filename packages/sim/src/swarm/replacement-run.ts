@@ -4,7 +4,8 @@
  *
  *  - `new-identity`: an empty machine never starts under a former id, or in a new cluster (sim-process.ts).
  *  - `living-member-stays`: a twin is not admitted while any member or the twin reaches the original, nor during a restart of the original.
- *  - `lost-disk-heals`: after the faults, the new machines have the roles of the lost ones, and no acknowledged write is missing.
+ *  - `lost-disk-heals`: after the faults, the new machines have the roles of the lost ones, and no acknowledged write is missing. A
+ *    replacement that is abandoned leaves no trace.
  */
 import { type Configuration, SeededRandom } from '@balsa/raft'
 import { roleOf } from '@balsa/raft/internal'
@@ -24,7 +25,12 @@ const WRITE_EVERY_MS = 500
 const FAULTS_MS = 16_000
 const HEAL_MS = 90_000
 const CUT = 'replacement'
-const UNBOUNDED = { maxPendingProposals: Infinity, maxPendingReads: Infinity, maxUncommittedBytes: Infinity, maxCommandBytes: Infinity }
+export const UNBOUNDED = {
+  maxPendingProposals: Infinity,
+  maxPendingReads: Infinity,
+  maxUncommittedBytes: Infinity,
+  maxCommandBytes: Infinity,
+}
 
 export class ReplacementRun {
   readonly world: World
@@ -56,6 +62,7 @@ export class ReplacementRun {
       await (random.bool(0.4) ? this.#runTwin() : this.#loseMinority())
       await this.#checkHealed()
     }
+    if (random.bool()) await this.#abandonReplacement()
     await this.#loseMajority()
   }
 
@@ -142,6 +149,20 @@ export class ReplacementRun {
     world.coverage.hit('twin kept waiting')
     if (random.bool()) place.machine = twin
     this.#destroy(place.machine === twin ? original : twin)
+  }
+
+  /** A member starts without its volume, is stopped as soon as the leader lists the replacement, and returns with the volume. */
+  async #abandonReplacement(): Promise<void> {
+    const { world } = this
+    const { machine: original } = this.#random.pick(this.#places.filter(({ role }) => role !== 'learner'))
+    world.crash(original, CUT)
+    const empty = this.#startLike(original, true)
+    const isListed = (): boolean => this.#leader?.life?.core?.configuration.members.some(({ id }) => id === empty.id) === true
+    await world.run(world.nowMs + HEAL_MS, isListed)
+    this.#destroy(empty)
+    this.#startAfter(original, this.#random.next() * 2000)
+    world.coverage.hit('replacement abandoned')
+    await this.#checkHealed()
   }
 
   /** The empty majority is first cut off from the rest. `new-identity` fails if it bootstraps, or helps the rest to a quorum. */

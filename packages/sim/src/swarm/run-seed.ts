@@ -41,6 +41,7 @@ import { outcomeWithin } from '../world/waiting.js'
 import { type Settle, World } from '../world/world.js'
 import { checkConverged, converged } from './convergence.js'
 import { GrowthRun } from './growth-run.js'
+import { AddressRun } from './address-run.js'
 import { ReplacementRun } from './replacement-run.js'
 import { drawPlan, type Plan, type Profile } from './plan.js'
 import { Scenes } from './scenes.js'
@@ -399,12 +400,19 @@ async function violationOf(run: Pick<Run, 'world' | 'play'>, globals: Globals | 
   }
 }
 
+/** The profiles that play a script of their own, instead of drawn faults. */
+const SCRIPTED: Partial<Record<Profile, typeof GrowthRun | typeof ReplacementRun | typeof AddressRun>> = {
+  growth: GrowthRun,
+  replacement: ReplacementRun,
+  addresses: AddressRun,
+}
+
 /** Runs one seed to its end. Violations are returned in the report, never thrown. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const drawn = drawPlan(seed, options.profile ?? 'swarm')
   const plan = options.adjust?.(drawn) ?? drawn
-  const Scripted = plan.profile === 'growth' ? GrowthRun : plan.profile === 'replacement' ? ReplacementRun : null
-  const run = Scripted === null ? new Run(plan, options) : new Scripted(plan, options.settle ?? exactSettle(options.globals ?? {}))
+  const Scripted = SCRIPTED[plan.profile]
+  const run = Scripted === undefined ? new Run(plan, options) : new Scripted(plan, options.settle ?? exactSettle(options.globals ?? {}))
   if (options.onTrace !== undefined) run.world.trace.sink = options.onTrace
   const violation = await violationOf(run, options.globals)
   const { world } = run

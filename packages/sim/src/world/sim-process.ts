@@ -128,7 +128,7 @@ export class SimProcess {
       joins: isJoiner,
       aloneAfterMs: 0,
       peers: world.founding.members.filter((peer) => peer.id !== id),
-      probe: (address) => this.#probe(Number(address.slice(1))),
+      probe: world.network.dialing === null ? (address) => this.#probe(Number(address.slice(1))) : this.#probeAddress,
     }
     const { plan, ...discovering } = this.#withDiscovery(usual)
     const { members, ...identity } = await findStartingPoint(plan)
@@ -142,7 +142,7 @@ export class SimProcess {
       // Accept any name, because the `change` fault renames members.
       acceptsAnyName: true,
       random: member.random.fork(),
-      network: this.#network(),
+      network: this.#network(ports),
       storage: world.options.storage,
       holdFile: world.options.watchesFiles === true ? (path) => disk.hold(path) : undefined,
       mibBytes: world.options.mibBytes,
@@ -211,7 +211,7 @@ export class SimProcess {
     return toState(view, world) ?? { type: 'unreachable', reason: 'no response' }
   }
 
-  #network(): MemberNetwork {
+  #network(ports: Pick<MemberPorts, 'directory' | 'fileSystem' | 'logger'>): MemberNetwork {
     const member = this.#member
     return {
       advertise: { peer: member.flags.address },
@@ -220,6 +220,7 @@ export class SimProcess {
       createTransport: (parts) => {
         this.view = parts.view
         const transport = member.connect(this.#life, parts)
+        member.world.network.dialing?.attach(transport, member, { ...ports, identity: parts.identity })
         if (this.#announced === null) return transport
         const start = transport.start.bind(transport)
         return Object.assign(transport, { start: (handlers: TransportHandlers) => parts.beforeListen().then(() => start(handlers)) })
