@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { asMemberId, foundingConfiguration } from '../base/types.js'
-import type { PeerProgress } from '../replica/consensus-core.js'
+import type { ReplicaStatus } from '../replica/replica.js'
 import { findAbandoned } from './abandoned-replacements.js'
 
 const [LEADER, FORMER, NEW] = [asMemberId(1), asMemberId(2), asMemberId(3)]
@@ -23,7 +23,7 @@ it.each<[string, boolean, Partial<typeof USUAL>]>([
   const peers = [
     { id: FORMER, lastContactMs: NOW_MS - formerSilentMs },
     { id: NEW, lastContactMs: NOW_MS - newSilentMs },
-  ] as PeerProgress[]
+  ] as ReplicaStatus['peers'][number][]
   const found = findAbandoned({ id: own, configuration, peers: leads ? peers : [] }, NOW_MS, { electionTimeoutMs, hasMet: () => hasMet })
   expect(found).toBe(isAbandoned ? NEW : undefined)
 })
