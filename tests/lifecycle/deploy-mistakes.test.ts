@@ -123,13 +123,14 @@ it('gets three voters back by the steps that recover prints for an application',
   const { out } = await balsactl([...recover, '--yes', clusterId])
   expect(out).toContain(`addMember("m2", "${site.members.m2}")`)
 
-  const [first, ...others] = [open('m1'), open('m2'), open('m3')]
+  const first = await open('m1')
+  const others = [open('m2'), open('m3')] as const
   await expect.poll(() => warnings.join(), LONG_TIMEOUT).toContain(`call addMember('m3', '${site.members.m3}') there`)
   for (const [, command = ''] of out.matchAll(/balsactl (--endpoints peer:.*)/g)) {
     const added = await balsactl([...command.split(' '), '--timeout=60s'], { environment: { BALSA_SECRET: secret } })
     expect(added, added.err).toMatchObject({ code: 0 })
   }
   const [second] = await Promise.all(others)
-  await (await first).close()
+  await first.close()
   expect(await second.increment('n')).toBe(2)
 })
