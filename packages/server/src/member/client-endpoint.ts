@@ -184,6 +184,8 @@ export class ClientEndpoint {
         ),
         clusterVersion: this.#parts.machine.clusterVersion,
         maxClusterVersion: this.#parts.machine.maxClusterVersion,
+        // For a member that has moved and names this one in --join: it must not dial the original of a copy.
+        former: this.#parts.transport?.formerEntries,
         storage: this.#parts.health.status,
         diskFreeBytes: freeDiskBytes(this.#parts.directory),
       }),
