@@ -21,9 +21,11 @@ globalThis.fetch = (url, ...rest) => (String(url).startsWith('https:') ? Promise
 
 /** @param {Project} project */
 export async function next(project) {
-  await project.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1')
+  await project.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', 'tailwindcss@4.3.5', '@tailwindcss/postcss@4.3.5')
   await project.writeRecipe(codeOf('docs/recipes/nextjs.md', 'js'))
-  project.write('app/layout.js', 'export default ({ children }) => <html><body>{children}</body></html>')
+  project.write('app/layout.js', `import './style.css'\nexport default ({ children }) => <html><body>{children}</body></html>`)
+  project.write('app/style.css', `@import 'tailwindcss';`)
+  project.write('postcss.config.mjs', `export default { plugins: ['@tailwindcss/postcss'] }`)
   project.write('offline.cjs', NO_UPDATE_CHECK)
   const port = await pickPort()
   const envOf = (/** @type {string} */ name) => ({
@@ -33,8 +35,8 @@ export async function next(project) {
     NODE_OPTIONS: `--require ${JSON.stringify(join(project.cwd, 'offline.cjs'))}`,
   })
 
-  await project.check('development, with a hot reload and a restart', async () => {
-    const start = () => project.start([project.bin('next'), 'dev', '--hostname', '127.0.0.1'], envOf('dev'))
+  await project.check('development, with Tailwind, data inside the project, a hot reload and a restart', async () => {
+    const start = () => project.start([project.bin('next'), 'dev', '--hostname', '127.0.0.1'], { ...envOf('dev'), DATA_DIR: './data' })
     await serving(start(), 'SIGTERM', async () => {
       await counts(port, 0)
       project.edit('lib/store.js', '30_000', '31_000')

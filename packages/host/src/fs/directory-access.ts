@@ -17,9 +17,9 @@ const STICKY = 0o1000
 const OWN_ENTRY =
   /^(?:(?:applied|former-addresses|identity|kind|other-cluster|peers|peer-positions)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
 const VOLUME_ENTRY =
-  /^(?:lost\+found|\.(?:snapshots?|zfs|DS_Store|fseventsd|Trashes|Spotlight-V100)|System Volume Information|\$RECYCLE\.BIN)$/
+  /^(?:lost\+found|\.(?:gitignore|snapshots?|zfs|DS_Store|fseventsd|Trashes|Spotlight-V100)|System Volume Information|\$RECYCLE\.BIN)$/
 
-/** Whether file systems create this entry in the root of a volume. A directory with only such entries counts as empty. */
+/** Whether this is `.gitignore`, or an entry that file systems create in a volume's root. A directory with only these counts as empty. */
 export const isVolumeEntry = (name: string): boolean => VOLUME_ENTRY.test(name)
 
 /** Returns the effective user ID, or undefined on Windows, where ACLs apply and a file's owner and mode mean nothing. */

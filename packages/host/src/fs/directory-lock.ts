@@ -147,6 +147,7 @@ async function locked(directory: string, claim = ''): Promise<BalsaError> {
   const hint = claim.startsWith(await ownPrefix())
     ? 'It is already open in this process: reuse that instance, or close it first. For hot reloading, see docs/recipes/nextjs.md.'
     : 'One process per data directory: stop the other process, or use a different directory. ' +
+      'To share its store, give that process a clientAddress and connect to it: see docs/recipes/second-process.md. ' +
       (claim === '' && process.platform !== 'win32' ? 'If a script runs flock on the directory, let it lock another path. ' : '') +
       'If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). See docs/recipes/pm2.md and docs/recipes/nextjs.md.'
   return new BalsaError('LOCKED', `${directory} is in use${claim === '' ? '' : ` by process ${pidOf(claim)}`}`, { hint })
