@@ -345,6 +345,16 @@ async function leases({ cluster, checks }, browser) {
     await browser.reads('No leases.')
     equal(await valueOf(first, 'locks/shop'), '')
   })
+  await checks.check('a key shows the time that it has left, and that it has expired', async () => {
+    const { ID } = await call(first, 'lease/grant', { TTL: 5400 })
+    await call(first, 'kv/put', { key: b('expiring'), value: b('v'), lease: ID })
+    await browser.evaluate(`location.hash = '#keys?key=expiring'`)
+    await browser.reads('in 1 h 29 min')
+    await call(first, 'lease/revoke', { ID })
+    await browser.reads('expired, or changed')
+    await browser.click('Leases')
+  })
+
   await checks.check('leases that have ended leave nothing in the page, however long it is open', async () => {
     const { ID } = await call(first, 'lease/grant', { TTL: 600 })
     await browser.reads('1 lease.')

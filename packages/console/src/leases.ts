@@ -50,7 +50,15 @@ async function readLease(gateway: Gateway, ID: string): Promise<Lease | null> {
   return { id: leaseId(ID), leftSeconds: Number(TTL), grantedSeconds: Number(grantedTTL), keys }
 }
 
+const wireId = (id: string): string => BigInt.asIntN(64, BigInt(`0x${id}`)).toString()
+
+/** The whole seconds until the lease and its keys expire, or null if that has happened. */
+export async function secondsLeft(gateway: Gateway, id: string): Promise<number | null> {
+  const { TTL = '0' } = await gateway.call<{ readonly TTL?: string }>('v3/lease/timetolive', { ID: wireId(id) })
+  return Number(TTL) < 0 ? null : Number(TTL)
+}
+
 /** Revokes the lease, which deletes its keys. */
 export async function revokeLease(gateway: Gateway, id: string): Promise<void> {
-  await gateway.call('v3/lease/revoke', { ID: BigInt.asIntN(64, BigInt(`0x${id}`)).toString() })
+  await gateway.call('v3/lease/revoke', { ID: wireId(id) })
 }

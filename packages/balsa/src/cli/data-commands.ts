@@ -27,6 +27,7 @@ function addReads(program: Command, io: Io, choose: Choose, withCommon: WithComm
     { does: 'read the current value', line: 'balsactl get greeting' },
     { does: 'list keys and values under a prefix', line: 'balsactl get --prefix config/' },
     { does: 'count all keys', line: "balsactl get --prefix --count ''" },
+    { does: 'show when a key expires', line: 'balsactl get --ttl greeting' },
     { does: 'read at an earlier revision', line: 'balsactl get --rev 42 greeting' },
     { does: "read one member's local state, without a quorum", line: 'balsactl get --stale greeting' },
     { does: 'limit how old that state may be', line: 'balsactl get --consistency stale --max-stale 200ms greeting' },
@@ -39,6 +40,7 @@ function addReads(program: Command, io: Io, choose: Choose, withCommon: WithComm
     .option('--descending', 'sort keys in descending order')
     .option('--keys-only', 'omit the values')
     .option('--count', 'print only the number of keys')
+    .option('--ttl', 'print the time until KEY expires')
     .option('--consistency <mode>', 'linearizable (default), lease (needs balsad --lease-reads) or stale')
     .option('--stale', "read the member's local state, which may be out of date")
     .option('--max-stale <duration>', 'fail if the state may be older than this, such as 200ms')

@@ -1,6 +1,6 @@
 import { Client, EtcdClient, EtcdStore } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
-import type { KeyValueStore } from '@balsa/kv'
+import type { KeyValueStore, Store } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { NodeHttp2Dialer } from '../http2-dialer.js'
 import { type CommonOptions, urlsOf } from './options.js'
@@ -34,10 +34,7 @@ function etcdDialer(options: Where & Pick<CommonOptions, 'protocol'>): NodeHttp2
 }
 
 /** Like `withClient`, for work that needs only the key/value API and so supports --etcd. */
-export async function withStore<T>(
-  options: Where & Pick<CommonOptions, 'protocol'>,
-  work: (store: KeyValueStore) => Promise<T>,
-): Promise<T> {
+export async function withStore<T>(options: Where & Pick<CommonOptions, 'protocol'>, work: (store: Store) => Promise<T>): Promise<T> {
   if (options.protocol === 'balsa') return withClient(options, work)
   return closing(EtcdStore.open({ ...common(options), dialer: etcdDialer(options) }), work)
 }
@@ -67,7 +64,7 @@ export async function withLargeWrite<T>(options: CommonOptions, write: (store: K
   }
 }
 
-async function closing<Store extends KeyValueStore, T>(store: Store, work: (store: Store) => Promise<T>): Promise<T> {
+async function closing<Opened extends KeyValueStore, T>(store: Opened, work: (store: Opened) => Promise<T>): Promise<T> {
   try {
     return await work(store)
   } finally {

@@ -5,9 +5,10 @@
 import { bytesEqual } from '@balsa/kv'
 import { parseKey, showKey } from '../bytes.js'
 import { bestFormat, type Format, FORMATS, headOf, isCrlfText, read, write } from '../content.js'
-import { formatBytes, formatCount, sentence } from '../format.js'
+import { formatBytes, formatCount, formatDuration, sentence } from '../format.js'
 import { Refused } from '../gateway.js'
 import { type Change, deleteIfUnchanged, type Entry, putIfUnchanged, readEntry } from '../keys.js'
+import { secondsLeft } from '../leases.js'
 import type { Context } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, facts, h, setText } from './dom.js'
@@ -92,6 +93,7 @@ export class EntryPanel {
     )
     this.element = h('section', { class: 'panel', 'aria-label': 'One key' }, back, this.#hint, this.#body)
     context.mayChange.watch(() => this.#allow())
+    context.sampledAtMs.watch(() => void this.#showExpiry())
     // Read the key again after a login, because a link may have opened it before the user had permission.
     context.login.watch(() => {
       if (!this.#body.hidden && !this.#isNew && this.#entry === null) void this.#read()
@@ -168,7 +170,15 @@ export class EntryPanel {
     this.#entry = entry
     this.#conflict.replaceChildren()
     this.#earlier.begin(entry)
-    this.#facts.replaceChildren(...(entry === null ? [] : [factsOf(entry)]))
+    this.#facts.replaceChildren(...(entry === null ? [] : [factsOf(entry, entry.lease === null ? 'never' : '…')]))
+    void this.#showExpiry()
+  }
+
+  async #showExpiry(): Promise<void> {
+    const entry = this.#entry
+    if (entry === null || entry.lease === null || this.element.closest('[hidden]') !== null) return
+    const expiry = await secondsLeft(this.#context.gateway, entry.lease).then(expiryText, () => 'unknown')
+    if (entry === this.#entry) setText(this.#facts.querySelector('dl > :last-child > dd') ?? this.#facts, expiry)
   }
 
   #fill(value: Uint8Array): void {
@@ -316,12 +326,18 @@ export class EntryPanel {
   }
 }
 
-function factsOf({ value, modRevision, createRevision, version, lease }: Entry): HTMLElement {
+function expiryText(seconds: number | null): string {
+  if (seconds === null) return 'expired, or changed since it was read'
+  return seconds === 0 ? 'within a second' : `in ${formatDuration(seconds)}`
+}
+
+function factsOf({ value, modRevision, createRevision, version, lease }: Entry, expiry: string): HTMLElement {
   return facts([
     ['Length', formatBytes(value.length)],
     ['Mod revision', formatCount(modRevision)],
     ['Create revision', formatCount(createRevision)],
     ['Version', formatCount(version)],
     ['Lease', lease ?? 'none'],
+    ['Expires', expiry],
   ])
 }

@@ -67,6 +67,17 @@ describe('an empty value', () => {
 })
 
 describe('leases', () => {
+  it('get --ttl shows the time that a key has left', async () => {
+    await balsactl('put', '--ttl', '1h', 'expiring', 'x')
+    await balsactl('put', 'lasting', 'x')
+    expect((await balsactl('get', '--ttl', 'expiring')).out).toMatch(/^3[56]\d\d\.\ds\n$/)
+    expect((await balsactl('get', '--ttl', 'lasting')).out).toBe('never\n')
+    expect(await parsed('get', '--ttl', 'expiring')).toMatchObject({ value: 'x', remainingMs: expect.any(Number) })
+    expect(await parsed('get', '--ttl', 'lasting')).toMatchObject({ remainingMs: null })
+    expect(await balsactl('get', '--ttl', 'missing')).toMatchObject({ code: 3 })
+    expect(await balsactl('get', '--ttl', '--prefix', 'lasting')).toMatchObject({ code: 2 })
+  })
+
   it('grants, lists, renews and revokes a lease, and revoking deletes its keys', async () => {
     const lease = (await balsactl('lease', 'grant', '60s')).out.trim()
     expect(lease).toMatch(/^[0-9a-f]{16}$/)

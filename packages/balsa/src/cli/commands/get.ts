@@ -8,6 +8,7 @@ import { json } from '../output.js'
 import { type ReadFlags, readModeOf } from '../read-mode.js'
 import { isRange, keyOf, type SelectionFlags, selectionOf, wholeNumber } from '../selection.js'
 import { withStore } from '../store.js'
+import { UsageError } from '../text.js'
 
 export interface GetFlags extends CommonFlags, EncodingFlags, ReadFlags, SelectionFlags {
   readonly rev?: string
@@ -15,6 +16,7 @@ export interface GetFlags extends CommonFlags, EncodingFlags, ReadFlags, Selecti
   readonly keysOnly?: boolean
   readonly count?: boolean
   readonly descending?: boolean
+  readonly ttl?: boolean
 }
 
 export async function get(keyText: string, flags: GetFlags, io: Io): Promise<ExitCode> {
@@ -23,10 +25,12 @@ export async function get(keyText: string, flags: GetFlags, io: Io): Promise<Exi
   const mode = readModeOf(flags)
   const revision = wholeNumber(flags.rev, '--rev')
   const at = revision === undefined ? {} : { revision }
-  if (isRange(flags) || flags.count === true || flags.keysOnly === true || flags.limit !== undefined)
-    return getRange(selectionOf(keyText, flags, encoding), { ...mode, ...at }, flags, options, io)
+  const isListing = isRange(flags) || flags.count === true || flags.keysOnly === true || flags.limit !== undefined
+  if (flags.ttl === true && (isListing || revision !== undefined || mode.consistency !== 'linearizable'))
+    throw new UsageError('--ttl reads the current state of one key, so it takes no range, --rev or --consistency')
+  if (isListing) return getRange(selectionOf(keyText, flags, encoding), { ...mode, ...at }, flags, options, io)
   const key = keyOf(keyText, encoding)
-  const found = await withStore(options, (store) => store.get(key, { ...mode, ...at }))
+  const found = await withStore(options, (store) => (flags.ttl === true ? store.getWithTtl(key) : store.get(key, { ...mode, ...at })))
   if (found === null) {
     io.err(`balsactl get: key ${escapeControl(keyText)} not found\n`)
     return EXIT.notFound
@@ -35,8 +39,16 @@ export async function get(keyText: string, flags: GetFlags, io: Io): Promise<Exi
   return EXIT.ok
 }
 
-async function print(found: KeyValue, encoding: Encoding, { output }: CommonOptions, io: Io): Promise<void> {
-  if (output === 'json') return io.out(json({ ...entryJson(found, encoding), revision: found.revision, ageMs: found.ageMs }))
+async function print(
+  found: KeyValue & { readonly remainingMs?: number },
+  encoding: Encoding,
+  { output }: CommonOptions,
+  io: Io,
+): Promise<void> {
+  const { revision, ageMs, remainingMs } = found
+  const ttl = remainingMs === undefined ? {} : { remainingMs: Number.isFinite(remainingMs) ? remainingMs : null }
+  if (output === 'json') return io.out(json({ ...entryJson(found, encoding), revision, ageMs, ...ttl }))
+  if (remainingMs !== undefined) return io.out(Number.isFinite(remainingMs) ? `${(remainingMs / 1000).toFixed(1)}s\n` : 'never\n')
   if (output === 'table') return io.out(entryTable([found], encoding, tableWidth(io)))
   // A pipe or file receives the raw bytes. For a terminal, control characters are escaped.
   const bytes = encoding === 'text' && !io.stdoutIsTerminal ? found.value : Buffer.from(displayLines(found.value, encoding))
