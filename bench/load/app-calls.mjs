@@ -26,12 +26,26 @@ const load = createRequire(join(from, 'package.json'))
 /** @type {any} */
 let lastStore = null
 
+/** Resolves the calls that wait for their own message. @type {Map<string, (value?: unknown) => void>} */
+const awaited = new Map()
+const received = (/** @type {string} */ message) => awaited.get(message)?.()
+
 /** @returns {Promise<Calls>} */
 async function balsaCalls() {
   const { connect, openStore } = load('balsa')
   const store = await ('endpoints' in options ? connect(options) : openStore(options))
   lastStore = store
+  const channel = () => store.channel('messages')
   return {
+    limit: (key) => store.increment(key, 1, { windowMs: HOUR_MS }),
+    renew: (key) => store.touch(key, HOUR_MS),
+    publish: (message) => channel().publish(message),
+    async subscribe() {
+      const messages = await channel().subscribe()
+      void (async () => {
+        for await (const message of messages) received(message)
+      })()
+    },
     put: (key) => store.put(key, VALUE),
     get: (key) => store.get(key),
     ttl: (key) => store.put(key, VALUE, { ttlMs: HOUR_MS }),
@@ -45,6 +59,18 @@ async function etcdCalls() {
   const grant = async () => (await etcd.leaseClient.leaseGrant({ TTL: HOUR_MS / 1000 })).ID
   const write = (/** @type {string} */ key) => etcd.put(key).value(VALUE)
   return {
+    async limit(key) {
+      // etcd has no counter, so a key's version counts the hits.
+      const { succeeded } = await etcd.if(key, 'Version', '>', 0).then(etcd.put(key).value('').ignoreLease(), etcd.get(key)).commit()
+      if (!succeeded)
+        await write(key)
+          .lease(await grant())
+          .exec()
+    },
+    renew: (key) => grant().then((lease) => etcd.put(key).lease(lease).touch()),
+    publish: (message) => etcd.put('messages').value(message).exec(),
+    subscribe: async () =>
+      (await etcd.watch().key('messages').create()).on('put', (/** @type {any} */ { value }) => received(String(value))),
     put: (key) => write(key).exec(),
     get: (key) => etcd.get(key).buffer(),
     ttl: (key) => grant().then((lease) => write(key).lease(lease).exec()),
@@ -72,7 +98,18 @@ async function valkeyCalls() {
     }))
   const write = (/** @type {Promise<unknown>} */ sent) => (options.isDurable ? Promise.all([sent, synced()]) : sent)
   valkey.defineCommand('release', { numberOfKeys: 1, lua: "return redis.call('get',KEYS[1])==ARGV[1] and redis.call('del',KEYS[1]) or 0" })
+  const count = "local n=redis.call('incr',KEYS[1]) redis.call('pexpire',KEYS[1],ARGV[1],'NX') return {n,redis.call('pttl',KEYS[1])}"
+  valkey.defineCommand('count', { numberOfKeys: 1, lua: count })
   return {
+    limit: (key) => write(valkey.count(key, HOUR_MS)),
+    renew: (key) => write(valkey.pexpire(key, HOUR_MS)),
+    // A message is not logged, so there is no fsync to wait for.
+    publish: (message) => reader.publish('messages', message),
+    subscribe: () =>
+      valkey
+        .duplicate()
+        .on('message', (/** @type {string} */ _, /** @type {string} */ message) => received(message))
+        .subscribe('messages'),
     put: (key) => write(valkey.set(key, VALUE)),
     get: (key) => reader.getBuffer(key),
     ttl: (key) => write(valkey.set(key, VALUE, 'PX', HOUR_MS)),
@@ -98,14 +135,36 @@ async function fillSessions() {
   await Promise.all(Array.from({ length: 50 }, writer))
 }
 
-for (const each of clients)
+let nextMessage = 0
+/** @type {unknown} */
+let subscription
+/** @type {Promise<unknown> | undefined} */
+let ownSessions
+
+/** Publishes a message, and waits until it has come back to this process. @param {Calls} own */
+async function roundTrip(own) {
+  const message = `${number}/${nextMessage++}/${VALUE}`
+  await Promise.all([new Promise((resolve) => awaited.set(message, resolve)), own['publish']?.(message)])
+  awaited.delete(message)
+}
+
+for (const each of clients) {
   each['mixed'] = () => each[Math.random() < 0.1 ? 'ttl' : 'get']?.(`session/${Math.floor(Math.random() * SESSIONS)}`)
+  // What express-session does for a request that leaves its session unchanged.
+  each['session'] = async (key) => {
+    await each['get']?.(key)
+    await each['renew']?.(key)
+  }
+  each['message'] = () => roundTrip(each)
+}
 
 /** @param {Load} load */
 async function timed({ work, callers, seconds }) {
   if (work === 'mixed') await fillSessions()
+  if (work === 'session') await (ownSessions ??= Promise.all(Array.from({ length: KEYS }, async () => calls['ttl']?.(nextKey('login')))))
+  if (work === 'message') await (subscription ??= calls['subscribe']?.(''))
   const mirror = work === 'mirror' ? await lastStore.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : null
-  const prefix = work === 'get' ? 'put' : work
+  const prefix = { get: 'put', session: 'login' }[work] ?? work
   const [startMs, first, cpu] = [performance.now(), next, process.cpuUsage()]
   const caller = async (/** @type {Calls} */ own) => {
     const call = mirror === null ? own[work] : () => readMirror(mirror)
