@@ -1,13 +1,11 @@
 // @ts-check
-/** Runs each row of the table of Redis commands, and compares its result. */
+/** Checks the results that redis.md states. `npm run compat -- redis` compares each row with Valkey. */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { root } from '../../scripts/processes.mjs'
 import { evaluate } from './evaluate.mjs'
+import { redisRows } from './redis-rows.mjs'
 
-const { keyText, testStore } = await evaluate(`export { keyText, testStore } from 'balsa'`)
+const { testStore } = await evaluate(`export { testStore } from 'balsa'`)
 
 test('every call in redis.md gives the stated result', async (t) => {
   const store = await testStore()
@@ -15,19 +13,20 @@ test('every call in redis.md gives the stated result', async (t) => {
   const sent = /** @type {unknown[]} */ ([])
   const scope = { store, json: store.json(), send: (/** @type {unknown} */ data) => sent.push(data) }
   const valueOf = async (/** @type {string} */ code) => (await evaluate(`export const value = await (${code})`, scope)).value
-  const rows = readFileSync(join(root, 'docs/redis.md'), 'utf8').match(/^\|.*/gm) ?? []
+  /** What each iterable yields first. A subscription gets its message from a later row. */
+  const yielded = []
 
-  for (const row of rows.slice(2)) {
-    const [, call = '', verb, stated] = /^\|.+?\| `(.+?)` \| (?:(Rejects with |Yields )?`(.+)` )?\|$/.exec(row) ?? assert.fail(row)
+  for (const { call, verb, stated } of redisRows()) {
     if (stated === undefined) await valueOf(call)
-    else if (verb === 'Rejects with ') await assert.rejects(valueOf(call), { code: stated }, row)
-    else if (verb === 'Yields ') assert.equal(keyText((await (await valueOf(call))[Symbol.asyncIterator]().next()).value), stated, row)
+    else if (verb === 'Rejects with') await assert.rejects(valueOf(call), { code: stated }, call)
+    else if (verb === 'Yields') yielded.push([(await valueOf(call))[Symbol.asyncIterator]().next(), await valueOf(stated)])
     else {
       const [actual, expected] = [await valueOf(call), await valueOf(stated)]
       // The table shows only some fields of an object.
-      assert.deepEqual(actual, stated.startsWith('{') ? { ...actual, ...expected } : expected, row)
+      assert.deepEqual(actual, stated.startsWith('{') ? { ...actual, ...expected } : expected, call)
     }
   }
+  for (const [first, expected] of yielded) assert.deepEqual((await first).value, expected)
   await store.advance(1)
   assert.deepEqual(sent, ['ann'])
   await assert.rejects(store.lock('report', { waitMs: 0 }))
