@@ -1,0 +1,48 @@
+// @ts-check
+/** Runs the rows of redis.md, and one application with each adapter, on Valkey and on Balsa. `REDIS=rows` or `adapters` selects a part. */
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { startValkey } from '../../bench/load/valkey.mjs'
+import { packTarball } from '../support/tarball.mjs'
+import { Project } from './apps/project.mjs'
+import { fromCondaForge } from './programs.mjs'
+import { adapters } from './redis/adapters.mjs'
+import { rows } from './redis/rows.mjs'
+
+const FRAMEWORKS = [
+  'socket.io@4.8.4',
+  'express@5.3.0',
+  'express-session@1.19.0',
+  'express-rate-limit@8.7.6',
+  'fastify@5.12.10',
+  '@fastify/cookie@11.0.2',
+  '@fastify/session@11.2.2',
+  '@fastify/rate-limit@11.3.0',
+]
+const COUNTERPARTS = ['redis@6.4.0', 'ioredis@6.2.0', '@socket.io/redis-adapter@8.3.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1']
+const wanted = process.env['REDIS']?.split(',') ?? ['rows', 'adapters']
+
+export async function prepare() {
+  if (!wanted.every((part) => part === 'rows' || part === 'adapters')) throw new Error('REDIS takes rows, adapters or both')
+  if (process.env['VALKEY_BIN'] === undefined) await fromCondaForge('valkey-server', 'valkey-server')
+}
+
+/** @param {import('./console.mjs').Context} context */
+export async function run({ cluster, checks, directory }) {
+  const project = new Project({ name: 'app', directory, tarball: await packTarball(directory), checks, endpoints: cluster.endpoints })
+  await project.install(...FRAMEWORKS, ...COUNTERPARTS)
+  const load = createRequire(join(project.cwd, 'package.json'))
+  const valkey = await startValkey(directory, false)
+  // Ignore connection errors: ioredis reconnects until the server listens, and a later failure rejects a call.
+  const redis = new (load('ioredis'))(valkey.endpoint).on('error', () => undefined)
+  try {
+    process.stdout.write(`  using Valkey ${/valkey_version:(\S+)/.exec(await redis.info('server'))?.[1]}\n`)
+    const store = await load('balsa').connect({ endpoints: cluster.endpoints })
+    if (wanted.includes('rows')) await rows(checks, redis, store).catch((error) => checks.failed('the rows', error))
+    await store.close()
+    if (wanted.includes('adapters')) await adapters(project, valkey.endpoint)
+  } finally {
+    redis.disconnect()
+    await valkey.close()
+  }
+}

@@ -1,0 +1,98 @@
+/** Runs application.mjs with the Redis packages, and then with Balsa's adapters on each kind of store, and compares the transcripts. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { until } from '../../support/local-cluster.mjs'
+import { pickPort } from '../../support/ports.mjs'
+import { request } from '../apps/project.mjs'
+import { browser, SCENARIOS, socketClient } from './scenarios.mjs'
+
+const NAMES = ['a', 'b', 'c']
+
+/** Starts three instances, and runs `work` on them. `optionsOf` returns the options of an instance's process. */
+async function deployed(project, optionsOf, work, isOneProcess = false) {
+  const instances = await Promise.all(NAMES.map(async (name) => ({ name, ports: [await pickPort(), await pickPort()] })))
+  const groups = isOneProcess ? [instances] : instances.map((instance) => [instance])
+  const processes = groups.map((group) =>
+    project.start(['application.mjs', JSON.stringify({ ...optionsOf(group[0].name), instances: group })]),
+  )
+  try {
+    await Promise.all(processes.map((each) => each.until('ready', 120_000)))
+    await work(
+      [0, 1].map((at) => instances.map(({ ports }) => ports[at])),
+      processes,
+    )
+  } finally {
+    await Promise.all(processes.map((each) => each.end('SIGKILL')))
+  }
+}
+
+async function stopsCleanly(processes) {
+  assert.deepEqual(
+    await Promise.all(processes.map(async (each) => [await each.end('SIGINT'), each.err])),
+    processes.map(() => [0, '']),
+  )
+}
+
+async function survivesLeaderKill(ports, processes) {
+  const leader = NAMES.indexOf(JSON.parse((await request(ports[0][0], '/leader')).text))
+  const [express, fastify] = ports.map((each) => each.filter((_, at) => at !== leader))
+  const users = [browser(express), browser(fastify)]
+  const clients = await Promise.all(ports[0].map((port, at) => socketClient(port, NAMES[at])))
+  const survivors = clients.filter((_, at) => at !== leader)
+  const numbers = Array.from({ length: 100 }, (_, at) => at)
+  try {
+    for (const user of users) await user.get('/cart/tea')
+    const requests = []
+    for (const number of numbers) {
+      await survivors[0].does('emit', number)
+      requests.push(Promise.all(users.map(async (user) => [(await user.get('/busy')).status, (await user.get('/cart')).text])))
+      if (number === 30) await processes[leader].end('SIGKILL')
+    }
+    const responses = await Promise.all(requests)
+    const tallies = users.map(() => ({}))
+    for (const each of responses)
+      for (const [at, outcome] of each.entries()) tallies[at][outcome.join(' ')] = (tallies[at][outcome.join(' ')] ?? 0) + 1
+    assert.deepEqual(tallies, Array(2).fill({ '200 ["tea"]': 60, '429 ["tea"]': 40 }))
+    await until(() => survivors.every(({ events }) => events.at(-1)?.[0] === 99), { what: 'the last event' })
+    for (const { events } of survivors) assert.deepEqual(events.flat(), numbers)
+    const expected = JSON.stringify(NAMES.filter((_, at) => at !== leader).map((name) => [name, []]))
+    await until(async () => JSON.stringify(await survivors[1].does('fetch', [])) === expected, {
+      what: 'the dead server to be dropped',
+      timeoutMs: 60_000,
+    })
+  } finally {
+    for (const { socket } of clients) socket.close()
+  }
+}
+
+export async function adapters(project, valkey) {
+  project.write('application.mjs', readFileSync(new URL('application.mjs', import.meta.url), 'utf8'))
+  const expected = {}
+  await deployed(
+    project,
+    () => ({ valkey }),
+    async (ports) => {
+      for (const [name, scenario] of Object.entries(SCENARIOS)) expected[name] = await scenario(...ports)
+    },
+  )
+  const members = Object.fromEntries(await Promise.all(NAMES.map(async (name) => [name, `127.0.0.1:${await pickPort()}`])))
+  const memberIn = (folder) => (id) => ({ balsa: { dataDir: `./${folder}/${id}`, id, members, electionTimeoutMs: 1000 } })
+  const setups = {
+    'three members': memberIn('data'),
+    'three clients': () => ({ balsa: { endpoints: project.setup.endpoints } }),
+    'a single node': () => ({ balsa: { dataDir: './single' } }),
+  }
+  for (const [setup, optionsOf] of Object.entries(setups)) {
+    const compare = async (ports, processes) => {
+      for (const [name, scenario] of Object.entries(SCENARIOS))
+        await project.check(`${name} on ${setup} does what it does on Valkey`, async () =>
+          assert.deepEqual(await scenario(...ports), expected[name]),
+        )
+      await project.check(`${setup}: Ctrl-C ends the application without a warning`, () => stopsCleanly(processes))
+    }
+    await deployed(project, optionsOf, compare, setup === 'a single node')
+  }
+  await project.check('events, sessions and limits stay exact through kill -9 of the leader', () =>
+    deployed(project, memberIn('killed'), survivesLeaderKill),
+  )
+}
