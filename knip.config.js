@@ -1,7 +1,10 @@
 import { readFileSync } from 'node:fs'
 
+const manifest = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'))
 /** Libraries of the packages that are bundled into `balsa`. Those packages' own manifests are checked for unused ones. */
-const bundled = Object.keys(JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8')).dependencies)
+const bundled = Object.keys(manifest.dependencies)
+/** The adapters' frameworks: optional peers of `balsa`, which the root installs for its tests. */
+const peers = Object.keys(manifest.peerDependencies)
 
 export default {
   ignoreExportsUsedInFile: true,
@@ -36,6 +39,7 @@ export default {
         'scripts/*.mjs',
         'tests/mutants/*.mjs',
         'tests/compat/runtime-smoke.mjs',
+        'tests/compat/redis/application.mjs',
         'tests/release/record-fixtures.mjs',
         'bench/load/app-calls.mjs',
         'bench/load/job-app.mjs',
@@ -44,12 +48,18 @@ export default {
         'tests/**/*.test.{ts,mjs}',
       ],
       project: ['scripts/**/*.{ts,mjs}', 'bench/**/*.{ts,mjs}', 'tests/**/*.{ts,mjs}'],
-      ignoreDependencies: [...bundled, 'fastify', 'preact'],
+      ignoreDependencies: [...bundled, ...peers, 'fastify', 'preact'],
     },
     'packages/balsa': {
-      entry: ['src/index.ts', 'src/bin/*.ts', 'src/**/*.test.ts', 'src/keyv.ts', 'src/**/*.worker.ts'],
+      entry: [
+        'src/index.ts',
+        'src/bin/*.ts',
+        'src/**/*.test.ts',
+        'src/{keyv,socket-io,express-session,express-rate-limit,fastify-session,fastify-rate-limit}.ts',
+        'src/**/*.worker.ts',
+      ],
       project: ['src/**/*.ts'],
-      ignoreDependencies: bundled,
+      ignoreDependencies: [...bundled, ...peers],
     },
     'packages/host': {
       entry: ['src/index.ts', 'src/**/*.test.ts'],

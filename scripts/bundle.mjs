@@ -22,7 +22,7 @@ import { root } from './processes.mjs'
 const BALSA = join(root, 'packages/balsa')
 const BUNDLE = join(BALSA, 'dist/bundle')
 const TYPES = join(BUNDLE, 'types')
-const OWN_ENTRIES = ['index', 'keyv']
+const OWN_ENTRIES = ['index', 'keyv', 'socket-io', 'express-session', 'express-rate-limit', 'fastify-session', 'fastify-rate-limit']
 
 /** @typedef {{ name: string, version: string, workspaces: string[], exports: Record<string, Target> }} Manifest */
 /** @typedef {{ types: string, default: string }} Target */

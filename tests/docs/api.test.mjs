@@ -1,8 +1,9 @@
 // @ts-check
 /** Runs the examples of the API pages, and every example in an API comment. */
 import assert from 'node:assert/strict'
-import { EventEmitter } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -71,6 +72,46 @@ for (const kind of ['embedded', 'balsa', 'etcd']) {
     assert.deepEqual((await evaluate(codeOf('docs/keyv.md', 'js'), { store })).logged, [{ admin: true }])
   })
 }
+
+test('runs the examples of adapters.md', async (t) => {
+  const { api } = await library(t)
+  const [store, secret] = [await api.openStore({ dataDir: newDirectory() }), 's'.repeat(32)]
+  const { express, fastify } = await evaluate(`export const [express, fastify] = [require('express'), require('fastify')()]`)
+  const app = express()
+  const httpServer = createServer(app)
+  const { io } = await evaluate(`${codeOf('docs/adapters.md', 'js')}\nexport { io }`, { store, secret, app, fastify, httpServer })
+  t.after(() => io.close())
+  app.get('/', (/** @type {any} */ request, /** @type {any} */ response) => response.json((request.session.user = 'ann')))
+  fastify.get('/', (/** @type {any} */ request) => (request.session.user = 'bob'))
+  await once(httpServer.listen(0, '127.0.0.1'), 'listening')
+  const { port } = /** @type {import('node:net').AddressInfo} */ (httpServer.address())
+  await (await fetch(`http://127.0.0.1:${port}`, { headers: { connection: 'close' } })).text()
+  await fastify.inject('/')
+  assert.deepEqual(await io.fetchSockets(), [])
+  const countOf = async (/** @type {string} */ prefix) => (await store.range({ prefix })).count
+  assert.deepEqual(await Promise.all(['sessions/', 'rate-limit/', 'socket.io/servers/'].map(countOf)), [2, 2, 1])
+})
+
+test('runs the examples of second-process.md, on a directory that a single node has used', async (t) => {
+  const { api, local } = await library(t)
+  const dataDir = newDirectory()
+  await (await api.openStore({ dataDir })).close()
+  const scope = { process: { env: { BALSA_SECRET: 's'.repeat(32) } } }
+  const run = (/** @type {string} */ code) => evaluate(`${local(code).replace('./data', dataDir)}\nexport { store }`, scope)
+  const pairs = [
+    [codeOf('docs/recipes/second-process.md', 'js', 0), codeOf('docs/recipes/second-process.md', 'js', 1)],
+    [codeOf('docs/recipes/second-process.md', 'js', 2), codeOf('docs/recipes/second-process.md', 'js', 3)],
+  ]
+  for (const [at, [first = '', second = '']] of pairs.entries()) {
+    const { store } = await run(first)
+    try {
+      await run(second)
+      assert.equal(await store.json().get('stock/tea'), 10 * (at + 1))
+    } finally {
+      await store.close()
+    }
+  }
+})
 
 test('runs the example of etcd-client.md', async (t) => {
   const { local, remote } = await library(t)

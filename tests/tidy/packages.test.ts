@@ -110,7 +110,19 @@ describe('the bundled package', () => {
 
   it("the root package.json, which an install from git packs, matches the bundled package's", () => {
     const root = JSON.parse(read('package.json').replaceAll('./packages/balsa/', './'))
-    for (const field of ['name', 'version', 'engines', 'types', 'main', 'typesVersions', 'exports', 'bin', 'dependencies'])
+    for (const field of [
+      'name',
+      'version',
+      'engines',
+      'types',
+      'main',
+      'typesVersions',
+      'exports',
+      'bin',
+      'dependencies',
+      'peerDependencies',
+      'peerDependenciesMeta',
+    ])
       expect(root[field], field).toEqual(balsa[field])
   })
 })

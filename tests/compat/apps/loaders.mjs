@@ -10,6 +10,8 @@ import { equal } from '../checks.mjs'
 /** @typedef {import('./project.mjs').Project} Project */
 
 const ENTRIES = entryPoints().map(({ name }) => (name === 'index' ? 'balsa' : `balsa/${name}`))
+/** The libraries that the adapters' entry points load. */
+const PEERS = ['express-session@1.19.0', 'socket.io-adapter@2.5.9']
 const NAMES = '{ BalsaError, connect, openStore, replicate, testStore }'
 
 /** Source of a function that counts its runs in each kind of store and in `replicate`. It is valid JavaScript and TypeScript. */
@@ -53,7 +55,7 @@ async function runTwice(project, name, command, prints = true) {
 
 /** @param {Project} project */
 export async function jest(project) {
-  await project.install('jest@30.5.2')
+  await project.install('jest@30.5.2', ...PEERS)
   await project.writeRecipe(codeOf('docs/tools.md', 'js'))
   project.write('fake-timers.test.js', `jest.useFakeTimers()\n${codeOf('docs/tools.md', 'js')}`)
   project.write(
@@ -78,7 +80,7 @@ export async function jest(project) {
 
 /** @param {Project} project */
 export async function typescript(project) {
-  await project.install('typescript@5.9.3', '@types/node@20.19.43', 'keyv@5.6.0')
+  await project.install('typescript@5.9.3', '@types/node@20.19.43', 'keyv@5.6.0', '@types/express-session@1.19.0', ...PEERS)
   project.write(
     'app.ts',
     `${PROGRAM}

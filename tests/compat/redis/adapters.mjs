@@ -33,6 +33,8 @@ async function stopsCleanly(processes) {
   )
 }
 
+const outcomeOf = ({ status, text }) => (status < 500 ? status : text)
+
 async function survivesLeaderKill(ports, processes) {
   const leader = NAMES.indexOf(JSON.parse((await request(ports[0][0], '/leader')).text))
   const [express, fastify] = ports.map((each) => each.filter((_, at) => at !== leader))
@@ -45,7 +47,7 @@ async function survivesLeaderKill(ports, processes) {
     const requests = []
     for (const number of numbers) {
       await survivors[0].does('emit', number)
-      requests.push(Promise.all(users.map(async (user) => [(await user.get('/busy')).status, (await user.get('/cart')).text])))
+      requests.push(Promise.all(users.map(async (user) => [outcomeOf(await user.get('/busy')), (await user.get('/cart')).text])))
       if (number === 30) await processes[leader].end('SIGKILL')
     }
     const responses = await Promise.all(requests)

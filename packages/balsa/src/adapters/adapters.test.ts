@@ -1,0 +1,184 @@
+/** Runs each adapter under its framework, on `testStore`. `npm run compat -- redis` compares them with their counterparts on a cluster. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import cookie from '@fastify/cookie'
+import fastifyRateLimit from '@fastify/rate-limit'
+import fastifySession from '@fastify/session'
+import express from 'express'
+import { rateLimit } from 'express-rate-limit'
+import session, { type SessionData } from 'express-session'
+import fastify from 'fastify'
+import { Server } from 'socket.io'
+import { io as connectSocket } from 'socket.io-client'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { ExpressRateLimitStore } from '../express-rate-limit.js'
+import { ExpressSessionStore } from '../express-session.js'
+import { fastifyRateLimitStore } from '../fastify-rate-limit.js'
+import { FastifySessionStore } from '../fastify-session.js'
+import { createAdapter } from '../socket-io.js'
+import { type TestStore, testStore } from '../test-store/test-store.js'
+
+const secret = 's'.repeat(32)
+const HOUR_MS = 3_600_000
+
+async function openStore(): Promise<TestStore> {
+  const store = await testStore()
+  onTestFinished(() => store.close())
+  return store
+}
+
+async function listen(server: ReturnType<typeof createServer>): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+it('express-rate-limit reports the time left, and starts a new window after a late refund', async () => {
+  const store = await openStore()
+  const limits = new ExpressRateLimitStore(store)
+  const limiter = rateLimit({ windowMs: HOUR_MS, limit: 1, store: limits, keyGenerator: () => 'ann' })
+  const url = await listen(createServer(express().use(limiter, (_, response) => void response.end())))
+  expect((await fetch(url)).status).toBe(200)
+  await store.advance(HOUR_MS - 600_000)
+  const { status, headers } = await fetch(url)
+  expect([status, Math.ceil(Number(headers.get('retry-after')) / 300)]).toEqual([429, 2])
+  await store.advance(600_000)
+  await limits.decrement('ann')
+  expect([await limits.get('ann'), (await fetch(url)).status, (await fetch(url)).status]).toEqual([undefined, 200, 429])
+  await Promise.all([1, 2, 3, 4].map(() => limits.decrement('ann')))
+  expect(await store.json().getWithTtl('rate-limit/ann')).toEqual({ value: 0, remainingMs: HOUR_MS })
+})
+
+it('counts every key that a request can produce separately', async () => {
+  const limits = new ExpressRateLimitStore(await openStore())
+  const keys = ['', 'x'.repeat(100_000), `${'x'.repeat(100_000)}y`, '\ud800', '\ud801', undefined as never]
+  for (const totalHits of [1, 2]) for (const key of keys) expect(await limits.increment(key)).toMatchObject({ totalHits })
+})
+
+it('@fastify/rate-limit keeps routes apart, and backs off', async () => {
+  const app = fastify()
+  await app.register(fastifyRateLimit, { max: 1, timeWindow: 10_000, store: fastifyRateLimitStore(await openStore()) })
+  app.get('/', () => '')
+  app.get('/login', { config: { rateLimit: { exponentialBackoff: true } } }, () => '')
+  const waits = []
+  for (const url of ['/', '/', '/login', '/login', '/login', '/login']) waits.push((await app.inject(url)).headers['retry-after'])
+  expect(waits.map((wait) => Number(wait ?? 0))).toEqual([0, 10, 0, 10, 20, 40])
+})
+
+it('express-session keeps a session until its cookie expires', async () => {
+  const store = await openStore()
+  const sessions = session({
+    store: new ExpressSessionStore(store),
+    secret,
+    cookie: { maxAge: HOUR_MS },
+    resave: false,
+    saveUninitialized: true,
+  })
+  const url = await listen(createServer(express().use(sessions, (request, response) => void response.end(request.sessionID))))
+  const first = await fetch(url)
+  const [id, headers] = [await first.text(), { cookie: first.headers.get('set-cookie')?.split(';')[0] ?? '' }]
+  const isKeptAfter = (ms: number) => store.advance(ms).then(async () => (await (await fetch(url, { headers })).text()) === id)
+  expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(HOUR_MS)]).toEqual([true, true, false])
+})
+
+it('lists, counts and clears sessions, and revives none', async () => {
+  const store = await openStore()
+  await store.put('other', '')
+  const sessions = new ExpressSessionStore(store, { ttlMs: 5000 })
+  const data = { cookie: {} } as SessionData
+  await Promise.all(Array.from({ length: 1001 }, (_, at) => sessions.set(`s${at}`, data)))
+  await sessions.set('expired', { cookie: { expires: new Date(0) } } as SessionData)
+  await sessions.touch('destroyed', data)
+  expect([await sessions.length(), (await sessions.all())?.[0]]).toEqual([1001, { ...data, id: 's0' }])
+  expect((await store.getWithTtl('sessions/s0'))?.remainingMs).toBe(5000)
+  await sessions.clear()
+  expect((await store.range({ prefix: '' })).count).toBe(1)
+})
+
+it.each(['destroy', 'regenerate'] as const)('@fastify/session lets no slow request undo %s', async (ending) => {
+  const app = fastify()
+  await app.register(cookie)
+  await app.register(fastifySession, { store: new FastifySessionStore(await openStore()), secret, cookie: { secure: false } })
+  app.get('/id', (request) => request.session.sessionId)
+  app.get('/end', async (request) => String(await request.session[ending]()))
+  app.get('/slow', async (request) => (await app.inject({ url: '/end', headers: request.headers })).body)
+  const first = await app.inject('/id')
+  const headers = { cookie: String(first.headers['set-cookie']).split(';')[0] }
+  expect((await app.inject({ url: '/id', headers })).body).toBe(first.body)
+  expect((await app.inject({ url: '/slow', headers })).statusCode).toBe(200)
+  expect((await app.inject({ url: '/id', headers })).body).not.toBe(first.body)
+})
+
+it('@fastify/session saves a busy session without conflicts, and takes over one without a generation', async () => {
+  const store = await openStore()
+  const sessions = new FastifySessionStore(store)
+  const of = (generation: string) => ({ cookie: {}, __fastifySessionMetadata: { generation } })
+  await sessions.set('id', { cookie: {} })
+  await sessions.compareAndSet('id', 'id', of('one'))
+  const update = vi.spyOn(store, 'update')
+  await Promise.all([1, 2, 3].map(() => sessions.compareAndSet('id', 'one', of('one'))))
+  expect(update).not.toHaveBeenCalled()
+  for (const other of ['id', 'on', 'ond', 'one1', 'onf'])
+    await expect(sessions.compareAndSet('id', other, of('two'))).rejects.toMatchObject({ code: 'ENOENT' })
+  expect(await sessions.get('id')).toEqual(of('one'))
+})
+
+async function socketServer(store: TestStore) {
+  const http = createServer()
+  const io = new Server(http, { adapter: createAdapter(store) })
+  onTestFinished(() => io.of('/').adapter.close())
+  const client = connectSocket(await listen(http), { transports: ['websocket'], forceNew: true, reconnection: false })
+  onTestFinished(() => void client.close())
+  const events: unknown[] = []
+  client.on('news', (news: unknown) => events.push(news)).on('ask', (reply: (id: unknown) => void) => reply(client.id))
+  await new Promise<void>((resolve) => client.once('connect', resolve))
+  return { io, client, events }
+}
+
+it('Socket.IO servers share events, rooms and acknowledgements, and leave no key behind', async () => {
+  const store = await openStore()
+  const [a, b] = [await socketServer(store), await socketServer(store)]
+  const ids = new Set([a.client.id, b.client.id])
+  await vi.waitFor(async () => expect(new Set((await b.io.fetchSockets()).map(({ id }) => id))).toEqual(ids), 20_000)
+  expect(new Set(await a.io.timeout(20_000).emitWithAck('ask'))).toEqual(ids)
+  a.io.socketsJoin('room')
+  a.io.to('room').emit('news', { bytes: Buffer.from([0, 255]) })
+  a.io.emit('news', 'bye')
+  a.io.disconnectSockets()
+  for (const { events } of [a, b]) await vi.waitFor(() => expect(events).toEqual([{ bytes: Buffer.from([0, 255]) }, 'bye']), 20_000)
+  for (const { io } of [a, b]) await io.close()
+  await store.advance(1000)
+  expect((await store.range({ prefix: '' })).count).toBe(0)
+})
+
+it('a new Socket.IO server finds the sockets of the others at once', async () => {
+  const store = await openStore()
+  const { io, client } = await socketServer(store)
+  await io.fetchSockets()
+  const late = new Server({ adapter: createAdapter(store) })
+  onTestFinished(() => late.of('/').adapter.close())
+  expect((await late.fetchSockets()).map(({ id }) => id)).toEqual([client.id])
+})
+
+it('a Socket.IO adapter reports an event that it cannot publish, and serves its own sockets without the store', async () => {
+  const store = await openStore()
+  const { io, events } = await socketServer(store)
+  const failed = once(io.of('/').adapter, 'error')
+  io.to('nobody').emit('news', 'x'.repeat(3_000_000))
+  expect(await failed).toMatchObject([{ code: 'TOO_LARGE' }])
+  await store.close()
+  io.emit('news', 'local')
+  await vi.waitFor(() => expect(events).toEqual(['local']), 20_000)
+  await expect(io.fetchSockets()).rejects.toMatchObject({ code: 'STOPPED' })
+})
+
+it('refuses a store that is still opening, and unknown options', async () => {
+  const store = await openStore()
+  const classes = [ExpressSessionStore, ExpressRateLimitStore, FastifySessionStore]
+  const factories = classes.map((Class) => (given: TestStore, options?: object) => new Class(given, options))
+  for (const create of [...factories, createAdapter, fastifyRateLimitStore]) {
+    expect(() => create(Promise.resolve(store) as never)).toThrow('open store')
+    expect(() => create(store, { prefx: '' } as object)).toThrow('did you mean prefix')
+  }
+})

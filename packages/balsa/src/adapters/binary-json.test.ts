@@ -1,0 +1,22 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { pack, unpack } from './binary-json.js'
+
+const carried = (value: unknown): unknown => unpack(JSON.parse(JSON.stringify(pack(value))))
+
+it('carries every JSON value as JSON does, also text that looks like packed bytes', () => {
+  const text = fc.string({ unit: fc.constantFrom('\0', 'b', 't', 'A', '\ud800') })
+  fc.assert(
+    fc.property(fc.array(fc.oneof(fc.jsonValue(), text)), (value) => {
+      expect(carried(value)).toEqual(JSON.parse(JSON.stringify(value)))
+    }),
+  )
+  const lossy = [new Date(0), Number.NaN, undefined, { run: () => 1, map: new Map() }]
+  expect(carried(lossy)).toEqual(JSON.parse(JSON.stringify(lossy)))
+})
+
+it('carries every kind of bytes as a Buffer', () => {
+  const bytes = Uint8Array.of(1, 2, 3, 4)
+  const all = [Buffer.from(bytes), bytes.buffer, bytes.subarray(1, 3), new DataView(bytes.buffer, 3)]
+  expect(carried({ all })).toEqual({ all: [[1, 2, 3, 4], [1, 2, 3, 4], [2, 3], [4]].map((each) => Buffer.from(each)) })
+})
