@@ -1,5 +1,6 @@
 /** Measures the cost of a job as the number of store calls and of keys that they touch. */
 import type { KeyValue, Operation, OperationResult, Transaction } from '@balsa/kv'
+import type { AppInstance } from '@balsa/sim/internal'
 import { expect, it } from 'vitest'
 import { testStore } from '../test-store/test-store.js'
 import { Deployment } from './instances.test-support.js'
@@ -105,6 +106,51 @@ it('idle workers and schedules make no calls except to renew one lease', async (
   await site.pass(300_000)
   // One lease, renewed every ten seconds.
   expect(Object.fromEntries(calls)).toEqual({ keepLeaseAlive: 30 })
+})
+
+/** Starts workers in processes of their own, at a distance from the store. */
+async function distantWorkers(count: number, roundTripMs: number, handler: (data: unknown, instance: AppInstance) => unknown) {
+  const site = new Deployment(undefined, 1)
+  site.setRoundTrip(roundTripMs)
+  for (let n = 0; n < count; n++) {
+    const instance = site.start()
+    instance.store.queue('q').work(({ data }) => handler(data, instance), { ttlMs: 600_000 })
+  }
+  const queue = site.start().store.queue('q')
+  await site.done(queue.add('first'))
+  await site.pass(3000)
+  return { site, queue }
+}
+
+it.each([40, 150])(
+  'a job costs about as many log entries with 24 idle workers as with 3, at a round trip of %i ms',
+  async (roundTripMs) => {
+    async function entriesPerJob(workers: number): Promise<number> {
+      let done = 0
+      const { site, queue } = await distantWorkers(workers, roundTripMs, () => ++done)
+      const before = site.logEntries
+      for (let n = 0; n < 8; n++) await site.done(queue.add(n)).then(() => site.pass(1100))
+      expect(done).toBe(9)
+      return (site.logEntries - before) / 8
+    }
+    const [few, many] = [await entriesPerJob(3), await entriesPerJob(24)]
+    expect(many).toBeLessThanOrEqual(1.5 * few)
+  },
+)
+
+it('the last idle worker of 24 starts a job within a few round trips', async () => {
+  const startedMs: number[] = []
+  const { site, queue } = await distantWorkers(
+    24,
+    1,
+    (data, instance) => data === 'first' || (startedMs.push(site.wallMs) && instance.sleep(60_000)),
+  )
+  for (let n = 1; n <= 24; n++) {
+    const addedMs = site.wallMs
+    await site.done(queue.add(n))
+    await site.until(() => startedMs.length === n)
+    expect(site.wallMs - addedMs).toBeLessThan(70)
+  }
 })
 
 it.each([{}, { deadlineMs: 60_000 }, { once: 'same' }, { group: 'g' }])(

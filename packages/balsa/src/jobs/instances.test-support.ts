@@ -46,6 +46,15 @@ export class Deployment {
     return this.#startMs + this.world.nowMs
   }
 
+  get logEntries(): number {
+    return Math.max(...this.world.members.map(({ life }) => life?.replica?.status().lastIndex ?? 0))
+  }
+
+  /** Sets the round-trip time between the instances and the members. */
+  setRoundTrip(ms: number): void {
+    this.#streams.conditions.delayMs = ms / 2
+  }
+
   /** With `ports.member`, the instance acts as if it had that member embedded. */
   start(clockErrorMs = 0, ports: { readonly member?: string } = {}): AppInstance {
     const jobs = { ...NODE_JOB_PORTS, ...ports, warn: (message: string) => void this.warnings.push(message) }

@@ -53,6 +53,8 @@ const sizeOf = (operations: readonly Operation[] = []): number =>
 
 /** Sends one transaction at a time. Each transaction batches the operations queued during the previous one. */
 export class Batcher {
+  /** How long the last successful batch took. */
+  roundTripMs = 0
   readonly #store: Pick<KeyValueStore, 'transaction'>
   readonly #clock: Clock
   readonly #deadlineMs: number
@@ -135,6 +137,7 @@ export class Batcher {
     const sentMs = this.#clock.now()
     try {
       const { results, revision } = (await this.#tryFlat(batch, operations)) ?? (await this.#store.transaction({ success: operations }))
+      this.roundTripMs = this.#clock.now() - sentMs
       batch.forEach((pending, at) => pending.resolve({ result: results[at], revision }))
     } catch (error) {
       const isOutage = !(error instanceof BalsaError) || error.family !== 'refused' || hasCode(error, 'DEADLINE', 'STOPPED', 'OVERLOADED')

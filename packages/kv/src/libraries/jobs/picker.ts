@@ -1,24 +1,35 @@
 /** Decides which tokens a worker claims next. */
 import type { Candidate } from './window.js'
 
-/** A token's hash assigns it to one worker. Other workers wait this long before they claim it, which avoids conflicting claims. */
-export const STEAL_AFTER_MS = 10
+/** A token's hash assigns it to one worker. Other workers wait at least this long before they claim it, which avoids conflicting claims. */
+const STEAL_AFTER_MS = 10
 /** Once a token has waited this long, every worker treats it as assigned to itself, so that a backlog of slow jobs starts in order. */
 const OVERDUE_MS = 1000
+
+/**
+ * Returns how long a worker leaves a token to the `rank` workers that precede it for that token. The first two backups wait for
+ * STEAL_AFTER_MS, and then twice as many join in each round. A round is long enough to see an earlier claim, so idle workers add no claims.
+ */
+export function stealDelayMs(rank: number, roundTripMs: number): number {
+  if (rank === 0) return 0
+  const round = Math.max(0, Math.floor(Math.log2(rank + 1)) - 1)
+  return Math.min(OVERDUE_MS, STEAL_AFTER_MS + round * Math.max(STEAL_AFTER_MS, 2 * roundTripMs))
+}
 
 export interface PickInput {
   readonly candidates: readonly (readonly Candidate[])[]
   readonly free: number
   readonly nowMs: number
   readonly wallMs: number
-  readonly stealAfterMs: number
   /** Whether the worker is neither running nor claiming any job. */
   readonly isIdle: boolean
   /** Whether the process is already running a suspect job (see `isSuspect`). */
   readonly hasSuspect: boolean
   /** The queue's `crashes` option. */
   readonly maxCrashes: number
-  isOwn(candidate: Candidate): boolean
+  /** The worker's place in the order in which the workers may claim the token. 0 if the token is assigned to it. */
+  rankOf(candidate: Candidate): number
+  stealAfterMs(rank: number): number
 }
 
 export interface Pick {
@@ -31,7 +42,7 @@ export interface Pick {
 export const isSuspect = ({ token: { crashes = 0 } }: Candidate, maxCrashes: number): boolean => crashes > 0 && crashes === maxCrashes - 1
 
 export function pick(input: PickInput): Pick {
-  const { free, nowMs, wallMs, stealAfterMs } = input
+  const { free, nowMs, wallMs } = input
   let waitMs = Infinity
   const due: Candidate[] = []
   for (const list of input.candidates) {
@@ -51,7 +62,8 @@ export function pick(input: PickInput): Pick {
     if (candidate.priority !== priority) chosen.push(...stealable.splice(0), ...early.splice(0))
     priority = candidate.priority
     if (chosen.length >= free) continue
-    const isOwn = input.isOwn(candidate)
+    const rank = input.rankOf(candidate)
+    const [isOwn, stealAfterMs] = [rank === 0, input.stealAfterMs(rank)]
     const isEarly = !isOwn && ageMs < stealAfterMs
     if (isEarly) waitMs = Math.min(waitMs, stealAfterMs - ageMs)
     if (!isSuspect(candidate, input.maxCrashes)) (isEarly ? early : isOwn || ageMs >= OVERDUE_MS ? chosen : stealable).push(candidate)

@@ -22,7 +22,7 @@ import {
 } from './layout.js'
 import { claim, ifHeld, isIdle, type NewJob, storeJob } from './moves.js'
 import { graceOf, type Policy, type WorkSettings } from './options.js'
-import { isSuspect, pick, STEAL_AFTER_MS } from './picker.js'
+import { isSuspect, pick, stealDelayMs } from './picker.js'
 import { Presence } from './presence.js'
 import { evictPredecessors, moveBack } from './recovery.js'
 import { Reporter } from './reporter.js'
@@ -359,11 +359,11 @@ export class QueueWorker implements Worker {
       free,
       nowMs,
       wallMs: environment.wallMs(),
-      stealAfterMs: environment.isTest ? 0 : STEAL_AFTER_MS,
       isIdle: this.#busy === 0 && this.#runs.size === 0,
       hasSuspect: environment.hasSuspect,
       maxCrashes: crashes,
-      isOwn: ({ hash }) => own < 0 || hash % workers.length === own,
+      rankOf: ({ hash }) => (own < 0 ? 0 : (own + workers.length - (hash % workers.length)) % workers.length),
+      stealAfterMs: (rank) => (environment.isTest ? 0 : stealDelayMs(rank, environment.writes.roundTripMs)),
     })
     if (chosen.length === 0) state.timer = environment.wakeIn(waitMs, this.#wake)
     else {
