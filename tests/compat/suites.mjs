@@ -14,6 +14,7 @@ export const SUITES = {
   patroni: () => import('./patroni.mjs'),
   jobs: () => import('./jobs.mjs'),
   bullmq: () => import('./bullmq.mjs'),
+  redis: () => import('./redis.mjs'),
   migrate: () => import('./migrate.mjs'),
   model: () => import('./model.mjs'),
   tls: () => import('./tls.mjs'),
