@@ -70,6 +70,23 @@ it('keeps a balsad at a new address away from the cluster, unless --join names a
   expect(updated.readiness.ready).toBe(true)
 })
 
+it('keeps a copy away from the original if its --join names another copy', async () => {
+  const site = await nodeSite('balsad')
+  const [m1, m2, m3] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  await m3.add()
+  await Promise.all([m1.close(), m3.close()])
+  const [first = '', second = '', third = ''] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  await site.start('m1', { members: { m1: first, m2: second, m3: third } })
+  const flags = [`--data-dir=${site.path('m3')}`, `--listen-peer-urls=http://${third}`, `--join=${site.firstEndpoint}`]
+  const config = parseConfig(['--name=m3', ...flags], {})
+  const embedding: EmbeddingOptions = { findPlace: (_, probes) => startingPoint(config, { logger: SILENT_LOGGER, ...probes }) }
+  await using copy = await Member.start({ ...config, ...embedding, ports: 'peer' })
+  const addresses = () => copy.replica.status().configuration.members.map(({ address }) => address)
+  await expect.poll(addresses, { timeout: 60_000 }).toEqual([first, site.members.m2, third])
+  expect((await m2.view()).addresses).toEqual(Object.values(site.members))
+  expect(copy.replica.status().configuration.voters.filter((id) => copy.isConnected(id))).toHaveLength(1)
+})
+
 it('names the addresses that it has dialed if all entries of its list change at once', async () => {
   const site = await nodeSite('openStore')
   const [first] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])

@@ -1,6 +1,7 @@
 /** Tests pairs of members in which only the first can dial the second. */
 import { LANES } from '@balsa/raft'
 import { afterEach, describe, expect, it } from 'vitest'
+import { socketsAs } from '../tls/tls.test-support.js'
 import { pskPeerSockets } from './peer-psk.js'
 import { type PeerSockets, PLAIN_SOCKETS } from './peer-sockets.js'
 import { member, type Node, one, openSockets, TestBench, two, until } from './tcp.test-support.js'
@@ -44,6 +45,7 @@ describe('a member that cannot dial its peer', () => {
     ['hangs', async (): Promise<Pair> => ({ stale: await bench.listen() })],
     ['reaches another member', async (): Promise<Pair> => ({ stale: (await bench.start(3 as typeof one)).address })],
     ['is refused, with a secret', async (): Promise<Pair> => ({ sockets: pskPeerSockets('s'.repeat(32)) })],
+    ['is refused, with certificates', async (): Promise<Pair> => ({ sockets: socketsAs('server') })],
   ])('sends and receives in every lane if its dial %s', async (_name, settings) => {
     const { a, b } = await pair(await settings())
     await deliversInEveryLane(b, a, one)
