@@ -28,7 +28,7 @@ import type { PeerContext } from './peer-context.js'
 import { socketFailure } from './socket-failure.js'
 import type { ConnectTarget } from './sockets.js'
 
-/** The size limit for frames from the accepting side, which sends only a welcome, a refusal with two short texts, pongs and dial requests. */
+/** The size limit for the accepting side's frames: a welcome, a refusal with two short texts, pongs and dial requests. */
 const MAX_ANSWER_BYTES = 2048
 /** Messages up to this size are copied into one buffer, which is cheaper to send than several. Larger ones are sent without a copy. */
 const COPY_LIMIT_BYTES = 32 * 1024
