@@ -55,7 +55,7 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   /** The maximum number of conditions, and of operations per branch, in a transaction. At most 1024. Default 128. */
   readonly maxTxnOperations?: number
   /** `host:port` at which this instance serves `connect`, `balsactl`, the etcd API, metrics and the console. Default: none. */
-  readonly clientAddress?: string
+  readonly clientAddress?: string | undefined
   /** The `host:port` to bind for clients, if it differs from `clientAddress`. */
   readonly clientListen?: string
   /** Mutual TLS on the client port, in PEM. Beyond loopback, that port needs this or `insecure`; `secret` does not protect it. */
