@@ -116,13 +116,7 @@ export const service = [
   {
     key: 'S18',
     title: 'a member that has just started serves callers with the rights in its old state',
-    patches: [
-      [
-        'service/access-gate',
-        'this.#isCaughtUp ||= this.#options.replica.ageMs < Infinity;',
-        'this.#isCaughtUp ||= this.#options.replica.leaderId !== null;',
-      ],
-    ],
+    patches: [['service/access-gate', 'this.#isCaughtUp ||= this.#options.replica.ageMs < Infinity;', 'this.#isCaughtUp = true;']],
     swarm: ['access'],
     tests: [GATE],
   },

@@ -1,5 +1,4 @@
 import type { SeededRandom } from '@balsa/raft'
-import { GATE } from '@balsa/service/internal'
 import { type Actor, type Authorization, GUARDED_KEY, GUEST } from '../invariants/authorization.js'
 import { violate } from '../invariants/violate.js'
 import type { KvMember, KvMembers } from '../world/kv-members.js'
@@ -7,6 +6,8 @@ import type { World } from '../world/world.js'
 import { bytesOf } from './direct-client.js'
 
 const DEADLINE_MS = 1000
+/** A member counts as starting for this long, and then until it knows the age of its state. The gate's own view is not asked. */
+const STARTING_MS = 200
 
 /**
  * Calls members that may have missed a change of rights: stale reads at those that have just started, and password logins at any. The
@@ -29,7 +30,8 @@ export class MissedRights {
 
   readAtStartingMembers(): void {
     for (const member of this.#members.serving) {
-      if (member.service[GATE].isCaughtUp || member.life.member.isWitness) continue
+      const isStarting = this.#world.nowMs - member.startedMs < STARTING_MS || member.replica.ageMs === Infinity
+      if (!isStarting || member.life.member.isWitness) continue
       this.#read(member, this.#random.pick([GUEST, 'anonymous'] as const)).catch(this.#failed)
     }
   }
