@@ -2,6 +2,7 @@ import { Argument, Command, CommanderError, Help, Option } from 'commander'
 import { withPlainSwitches } from './boolean-flags.js'
 import type { Choose, Example, WithCommon } from './command-types.js'
 import { complete, COMPLETE_COMMAND, COMPLETION_SCRIPTS } from './completion.js'
+import { addConsole } from './console-command.js'
 import { addCoordination } from './coordination-commands.js'
 import { addData } from './data-commands.js'
 import { addDev } from './dev-command.js'
@@ -89,6 +90,7 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
   addCoordination(program, io, choose, withEtcd)
   addJobs(program, io, choose, withEtcd)
   addCluster(program, io, choose)
+  addConsole(program, io, choose, withCommon)
   addAlarms(program, io, choose, withCommon)
   addMembers(program, io, choose, withCommon)
   addUsers(program, io, choose, withEtcd)

@@ -10,7 +10,7 @@ import { LARGE_REQUEST_BYTES } from '@balsa/kv'
 import { RequestMemory, UNCOUNTED_BYTES } from '@balsa/service'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { parseGrpcTimeout } from '../../transport/grpc/timeout.js'
-import { addressOf } from '../../base/remote.js'
+import { addressOf, hasSecret } from '../../base/remote.js'
 import { type BidiEndpoint, EncodedAnswer, type Endpoint, type ServerStreamEndpoint, type Sink, type UnaryEndpoint } from './endpoint.js'
 import { etcdError, statusOfError } from './errors.js'
 import { JsonSplitter } from './json-stream.js'
@@ -273,6 +273,7 @@ class HttpCall implements Sink<object> {
   readonly address: string
   /** Always empty. The gateway accepts only tokens, because a page from another site could use the browser's client certificate. */
   readonly certificateName = ''
+  readonly hasSecret: boolean
   cancelled: GrpcError | null = null
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
@@ -290,6 +291,7 @@ class HttpCall implements Sink<object> {
     this.#type = type
     this.#clock = clock
     this.address = addressOf(request.socket)
+    this.hasSecret = hasSecret(request.socket)
     response.once('close', () => {
       this.#deadline?.cancel()
       if (!response.writableFinished) this.cancel(new GrpcError(GrpcCode.CANCELLED, 'context canceled'))
