@@ -7,7 +7,8 @@
  * Needs etcd on PATH or in ETCD_BIN, and valkey-server on PATH or in VALKEY_BIN. It installs their clients from npm.
  *
  *   --only LIST    workloads, such as put:1,lock:32 (name:callers in each process); mixed is gets with 10 % puts, on 100,000 expiring keys;
- *                  limit counts in a window, session reads and renews a session, and message publishes to all three processes
+ *                  limit counts in a window, session reads and renews a session, and message publishes to all three processes;
+ *                  busy updates one shared key and one other in a transaction
  *   --sides LIST   any of openStore, connect, etcd, durable (Valkey) and default (Valkey); the first is compared with the others
  *   --clients N    add a side whose three members only serve N clients with the secret, which three more processes share;
  *                  its callers are per client, so compare put:1 with --clients 50 to put:17 without
@@ -31,7 +32,7 @@ import { startValkey, VALKEY } from './load/valkey.mjs'
 /** @import { App, Load } from './load/app-calls.mjs' */
 /** @typedef {{ name: string, isBalsa: boolean, apps: import('node:child_process').ChildProcess[] }} Side */
 
-const ALL = 'put:1,put:32,get:1,get:32,ttl:32,lock:1,lock:32,mixed:32,mirror:1'
+const ALL = 'put:1,put:32,get:1,get:32,ttl:32,lock:1,lock:32,mixed:32,busy:32,mirror:1'
 const OF_ADAPTERS = 'limit:32,session:32,message:32'
 const SIDES = 'openStore,connect,etcd,durable,default'
 const CLIENTS = ['etcd3@1.1.2', 'ioredis@6.2.0']
@@ -51,7 +52,7 @@ const clientCount = flags.clients === undefined ? 0 : wholeNumber('clients', fla
 /** Releases before 0.6.0 lack the calls of the adapters' workloads, so `--beside` leaves those out of the default. */
 const defaults = flags.beside === undefined ? `${ALL},${OF_ADAPTERS}` : ALL
 const [workloads, names] = [(flags.only ?? defaults).split(','), flags.sides.split(',')]
-if (!workloads.every((workload) => /^(put|get|ttl|lock|mixed|mirror|limit|session|message):[1-9]\d*$/.test(workload)))
+if (!workloads.every((workload) => /^(put|get|ttl|lock|mixed|busy|mirror|limit|session|message):[1-9]\d*$/.test(workload)))
   refuse(`--only takes workloads such as ${ALL},${OF_ADAPTERS}`)
 if (!names.every((name) => SIDES.split(',').includes(name))) refuse(`--sides takes some of ${SIDES}`)
 if (names.includes('etcd')) printVersion(ETCD, 'ETCD_BIN')
@@ -170,7 +171,7 @@ try {
   const rows = []
   for (const workload of workloads) {
     const ratios = await measure(sides, workload)
-    if (!/^(mirror|mixed|limit|session|message)/.test(workload)) rows.push(ratios)
+    if (!/^(mirror|mixed|busy|limit|session|message)/.test(workload)) rows.push(ratios)
   }
   for (const [at, pair] of rows.length === 0 ? [] : pairs.entries()) {
     console.log(`${pair}, over put, get, ttl and lock: ${summary(rows.map((row) => row[at] ?? Number.NaN))}`)

@@ -15,6 +15,8 @@ const VALUE = 'x'.repeat(256)
 const HOUR_MS = 3_600_000
 const LOCK_MS = 10_000
 const KEYS = 1000
+/** The key that every call of the busy load updates, together with a key of its own. */
+const STOCK = 'stock'
 /** The expiring keys of the mixed load, which all three applications share. */
 const SESSIONS = 100_000
 /** Mirror reads per event-loop iteration. The reader yields between these batches, so that the mirror can receive updates. */
@@ -37,6 +39,7 @@ async function balsaCalls() {
   lastStore = store
   const channel = () => store.channel('messages')
   return {
+    busy: (key) => store.json().updateMany([STOCK, key], ([stock = 0]) => [stock - 1, VALUE], { deadlineMs: HOUR_MS }),
     limit: (key) => store.increment(key, 1, { windowMs: HOUR_MS }),
     renew: (key) => store.touch(key, HOUR_MS),
     publish: (message) => channel().publish(message),
@@ -59,6 +62,11 @@ async function etcdCalls() {
   const grant = async () => (await etcd.leaseClient.leaseGrant({ TTL: HOUR_MS / 1000 })).ID
   const write = (/** @type {string} */ key) => etcd.put(key).value(VALUE)
   return {
+    busy: (key) =>
+      etcd.stm({ retries: Infinity }).transact(async (/** @type {any} */ transaction) => {
+        await transaction.put(STOCK).value(Number(await transaction.get(STOCK).string()) - 1)
+        await transaction.put(key).value(VALUE)
+      }),
     async limit(key) {
       // etcd has no counter, so a key's version counts the hits.
       const { succeeded } = await etcd.if(key, 'Version', '>', 0).then(etcd.put(key).value('').ignoreLease(), etcd.get(key)).commit()
@@ -75,6 +83,33 @@ async function etcdCalls() {
     get: (key) => etcd.get(key).buffer(),
     ttl: (key) => grant().then((lease) => write(key).lease(lease).exec()),
     lock: async (key) => (await etcd.lock(key).acquire()).release(),
+  }
+}
+
+/**
+ * Updates the stock with WATCH and MULTI, which need a connection for each call. A process's calls take turns, so that they do not conflict
+ * with each other, but the next does not wait for the fsync.
+ * @param {any} valkey @returns {Calls[string]}
+ */
+function valkeySale(valkey) {
+  /** @type {any[]} */
+  const idle = []
+  let turn = Promise.resolve()
+  const sell = async (/** @type {any} */ connection, /** @type {string} */ key) => {
+    for (let done = null; done === null; ) {
+      const [, [stock]] = await Promise.all([connection.watch(STOCK, key), connection.mget(STOCK, key)])
+      done = await connection
+        .multi()
+        .set(STOCK, Number(stock) - 1)
+        .set(key, VALUE)
+        .exec()
+    }
+  }
+  return async (key) => {
+    const connection = idle.pop() ?? valkey.duplicate({ enableAutoPipelining: false }).on('error', () => undefined)
+    await (turn = turn.then(() => sell(connection, key)))
+    if (options.isDurable) await connection.call('WAITAOF', 1, 1, 0)
+    idle.push(connection)
   }
 }
 
@@ -101,6 +136,7 @@ async function valkeyCalls() {
   const count = "local n=redis.call('incr',KEYS[1]) redis.call('pexpire',KEYS[1],ARGV[1],'NX') return {n,redis.call('pttl',KEYS[1])}"
   valkey.defineCommand('count', { numberOfKeys: 1, lua: count })
   return {
+    busy: valkeySale(valkey),
     limit: (key) => write(valkey.count(key, HOUR_MS)),
     renew: (key) => write(valkey.pexpire(key, HOUR_MS)),
     // A message is not logged, so there is no fsync to wait for.
