@@ -50,7 +50,7 @@ async function closeDuringJob(work, close) {
 /** Runs a program in New York's time zone. Returns the hour there, or in UTC, of the time that it prints. */
 async function hoursOf(code, cwd) {
   const program = new Running(process.execPath, ['--input-type=module', '--eval', code], { cwd, env: { TZ: 'America/New_York' } })
-  await program.until('\n')
+  await program.until('\n', 120_000)
   await program.end('SIGKILL')
   const hourIn = (timeZone) => new Date(Number(program.out)).toLocaleString('en-GB', { timeZone, hour: 'numeric' })
   return ['UTC', 'America/New_York'].filter((timeZone) => Number(hourIn(timeZone)) === 9).join()

@@ -166,6 +166,12 @@ describe('a once key', () => {
     })
   })
 
+  it('admits one of many concurrent additions, also in different groups', async () => {
+    const add = (n: number) => store.queue('q').add(n, { once: `k${n % 4}`, onceMs: 0, group: `g${n % 3}` })
+    const results = await Promise.all(Array.from({ length: 40 }, (_, n) => add(n)))
+    expect([results.filter(({ added }) => added).length, new Set(results.map(({ id }) => id)).size]).toEqual([4, 4])
+  })
+
   it('is taken again by a dead letter that is retried, unless a later job has it', async () => {
     const queue = store.queue('q', { attempts: 1 })
     const key = { once: 'k', onceMs: 0 }

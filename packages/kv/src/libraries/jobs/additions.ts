@@ -1,10 +1,10 @@
 import { onAbort } from '@balsa/raft'
 import { Waiting } from '../../api/calls/waiting.js'
-import type { CallOptions } from '../../api/store-types.js'
+import type { CallOptions, KeyValue } from '../../api/store-types.js'
 import type { BatchResult } from './batcher.js'
 import type { JobEnvironment } from './environment.js'
-import { entriesIn, groupOf, holderPath, type Layout, resultsIn, succeeded, when } from './layout.js'
-import { KeyedManager, mayBeAbandoned } from './keyed-manager.js'
+import { groupOf, holderPath, type Layout, when } from './layout.js'
+import { holdersIn, KeyedManager, mayBeAbandoned } from './keyed-manager.js'
 import type { Transact } from './manage.js'
 import { addJob, enqueue, type NewJob, storeJob } from './moves.js'
 import type { AddedJob, AddOptions } from './types.js'
@@ -41,13 +41,14 @@ export class Additions {
       await this.#unbatched(layout, holderPath(kind, key), options, (transact) => manager(transact).replace(job, kind, key))
       return { id: job.id, added: true }
     }
-    const send = (transact: Transact): Promise<string | undefined> => manager(transact).add(job)
+    const send = (refusedBy?: readonly KeyValue[]): Promise<string | undefined> =>
+      this.#unbatched(layout, null, options, (transact) => manager(transact).add(job, refusedBy))
     let earlier: string | undefined
-    if (signal !== undefined || deadlineMs !== undefined) earlier = await this.#unbatched(layout, null, options, send)
+    if (signal !== undefined || deadlineMs !== undefined) earlier = await send()
     else {
       const { result } = await this.#batched(layout, job)
-      const holders = isPlain(job) || succeeded(result) ? [] : resultsIn(result).flatMap(entriesIn)
-      earlier = mayBeAbandoned(layout, job, holders) ? await this.#unbatched(layout, null, options, send) : holders[0]?.text()
+      const holders = isPlain(job) ? [] : holdersIn(result)
+      earlier = mayBeAbandoned(layout, job, holders) ? await send(holders) : holders[0]?.text()
     }
     return { id: earlier ?? job.id, added: earlier === undefined }
   }

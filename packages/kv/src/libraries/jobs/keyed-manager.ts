@@ -1,5 +1,5 @@
 import { invalid } from '../../api/calls/selection.js'
-import type { Condition, KeyValue, Operation } from '../../api/store-types.js'
+import type { Condition, KeyValue, Operation, OperationResult } from '../../api/store-types.js'
 import {
   entriesIn,
   groupOf,
@@ -23,6 +23,10 @@ interface Replaced extends Found {
 
 /** How many jobs one transaction replaces. Only dead letters can exceed it, and they are removed afterwards. */
 const MAX_REPLACED = 8
+
+/** Returns the keys that have refused an `addJob`. */
+export const holdersIn = (result: OperationResult | undefined): readonly KeyValue[] =>
+  succeeded(result) ? [] : resultsIn(result).flatMap(entriesIn)
 
 /** Whether only a guard has refused the job, which an earlier release may have left behind for a job in a line (see `withOnceGuard`). */
 export const mayBeAbandoned = (layout: Layout, { once }: NewJob, [holder, ...others]: readonly KeyValue[]): boolean =>
@@ -48,17 +52,19 @@ export class KeyedManager extends QueueManager {
     return isCancelled
   }
 
-  /** Adds a job unless one of its keys is taken. Returns the id of the job that has that key. */
-  async add(job: NewJob): Promise<string | undefined> {
+  /**
+   * Adds a job unless one of its keys is taken, and returns the id of the job that has that key. `refusedBy` holds the keys that have
+   * refused an earlier try.
+   */
+  async add(job: NewJob, refusedBy?: readonly KeyValue[]): Promise<string | undefined> {
     const layout = this.layout
-    for (;;) {
-      const [result] = (await this.transact({ success: [addJob(layout, job, true)] })).results
-      const holders = succeeded(result) ? [] : resultsIn(result).flatMap(entriesIn)
+    for (let holders = refusedBy; ; holders = undefined) {
+      holders ??= holdersIn((await this.transact({ success: [addJob(layout, job, true)] })).results[0])
       const [holder] = holders
       if (holder === undefined || !mayBeAbandoned(layout, job, holders)) return holder?.text()
       const id = holder.text()
-      const success = [freeKey(layout, layout.pathOf(holder.key), id)]
-      if (!(await this.transact({ compare: [layout.unchanged(`job/${id}`, 0)], success })).succeeded) return id
+      if ((await this.readOne({ type: 'range', key: layout.key(`job/${id}`), keysOnly: true })) !== undefined) return id
+      await this.transact({ compare: [layout.unchanged(`job/${id}`, 0)], success: [freeKey(layout, layout.pathOf(holder.key), id)] })
     }
   }
 
