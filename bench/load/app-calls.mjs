@@ -177,6 +177,14 @@ let subscription
 /** @type {Promise<unknown> | undefined} */
 let ownSessions
 
+/** Writes the keys of the session load. */
+async function logIn() {
+  const writer = async () => {
+    for (let at = 0; at < KEYS / 50; at++) await calls['ttl']?.(nextKey('login'))
+  }
+  await Promise.all(Array.from({ length: 50 }, writer))
+}
+
 /** Publishes a message, and waits until it has come back to this process. @param {Calls} own */
 async function roundTrip(own) {
   const message = `${number}/${nextMessage++}/${VALUE}`
@@ -197,7 +205,7 @@ for (const each of clients) {
 /** @param {Load} load */
 async function timed({ work, callers, seconds }) {
   if (work === 'mixed') await fillSessions()
-  if (work === 'session') await (ownSessions ??= Promise.all(Array.from({ length: KEYS }, async () => calls['ttl']?.(nextKey('login')))))
+  if (work === 'session') await (ownSessions ??= logIn())
   if (work === 'message') await (subscription ??= calls['subscribe']?.(''))
   const mirror = work === 'mirror' ? await lastStore.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : null
   const prefix = { get: 'put', session: 'login' }[work] ?? work
