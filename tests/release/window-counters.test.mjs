@@ -11,7 +11,10 @@ const windowMs = 3_600_000
 
 for (const name of [RELEASES[0], RELEASES.at(-1)]) {
   test(`${name}: a first call with windowMs counts once, whichever release leads`, { timeout: 180_000 }, async (t) => {
-    const cluster = await startCluster(t, { program: releasedBuild(name).balsad, flags: ['--heartbeat-interval=100', '--election-timeout=1000'] })
+    const cluster = await startCluster(t, {
+      program: releasedBuild(name).balsad,
+      flags: ['--heartbeat-interval=100', '--election-timeout=1000'],
+    })
     const [old, upgraded] = cluster.members
     await cluster.stop(upgraded)
     await cluster.start(Object.assign(upgraded, { program: BALSAD }))

@@ -1,5 +1,5 @@
 // @ts-check
-import { existsSync, renameSync } from 'node:fs'
+import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../docs/blocks.mjs'
 import { until } from '../../support/local-cluster.mjs'
@@ -47,6 +47,9 @@ export async function next(project) {
     await serving(start(), 'SIGTERM', () => counts(port, 2))
   })
 
+  // The production builds need neither Tailwind nor the data of development.
+  project.edit('app/layout.js', `import './style.css'`, '')
+  for (const name of ['postcss.config.mjs', 'data']) rmSync(join(project.cwd, name), { recursive: true, force: true })
   project.edit('lib/store.js', 'openStore({', `openStore({ id: 'a', members: { a: '127.0.0.1:${await pickPort()}' },`)
   for (const { name, flags, config } of BUILDS) {
     await project.check(`standalone output (${name}), as a cluster member`, async () => {
