@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import { asMemberId } from '@balsa/raft'
 import { Member, parseConfig, SILENT_LOGGER } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
+import { replicate } from 'balsa'
 import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
 import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
@@ -141,4 +142,19 @@ it('does not send the clients of a copy to the client addresses in its log', asy
   await original.close()
   await using copy = await start(moved)
   expect(copy.status().members).toContainEqual(expect.objectContaining({ ...member, clientAddress: '' }))
+})
+
+it('replicate names that cause when a command times out', async () => {
+  const site = await nodeSite('replicate')
+  const [first] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  await first.add()
+  await first.close()
+  const [m1 = '', m2 = '', m3 = ''] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const options = { dataDir: site.path('m1'), id: 'm1', members: { m1, m2, m3 }, logger: SILENT_LOGGER, deadlineMs: 200 }
+  await using moved = await replicate({ ...options, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
+  await expect(moved.commands.add()).rejects.toMatchObject({
+    code: 'DEADLINE',
+    message: expect.stringContaining(`dials only m2 (${m2})`),
+    hint: expect.stringContaining('change one entry with each restart'),
+  })
 })

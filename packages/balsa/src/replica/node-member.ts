@@ -9,7 +9,15 @@ import {
   type RepairEvent,
   type StoredIdentity,
 } from '@balsa/raft'
-import { MemberNames, type MemberNetwork, type ReplicaSettings, RULE_VERSIONS, type StateKind, StorageHealth } from '@balsa/raft/internal'
+import {
+  MemberNames,
+  type MemberNetwork,
+  type Obstacle,
+  type ReplicaSettings,
+  RULE_VERSIONS,
+  type StateKind,
+  StorageHealth,
+} from '@balsa/raft/internal'
 import { ABSENCE_MS, clusterIdOf, DEFAULT_IDENTITY, type Logger, memberIdOf, soleMember } from '@balsa/server'
 import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
 import type { Cluster } from '../cluster-options.js'
@@ -31,6 +39,8 @@ export interface NodeMemberOptions<Result, Query, Answer> extends OperatingOptio
   /** The default time limit of membership calls. */
   readonly deadlineMs: number
   settings(): ReplicaSettings<Result, Query, Answer>
+  /** Called if the member's start finds a cause that keeps it from every peer. */
+  readonly onObstacle?: (obstacle: Obstacle) => void
 }
 
 type AnyOptions = Omit<NodeMemberOptions<unknown, unknown, unknown>, 'settings'>
@@ -60,7 +70,8 @@ async function placeOf(options: AnyOptions, ports: NodePorts, warn: (text: strin
   // After `balsactl recover`, do not add the missing `members` automatically: they are the lost ones, which the application replaces.
   const stored = await findIdentity(ports.fileSystem, ports.directory, crc32)
   const isRecovered = stored !== null && stored.home > 0 && stored.memberId === cluster?.own.id
-  return isRecovered ? { ...place, growth: undefined } : place
+  const { onObstacle = () => undefined } = options
+  return { ...place, onObstacle, ...(isRecovered && { growth: undefined }) }
 }
 
 async function planMember<Result, Query, Answer>(

@@ -310,6 +310,11 @@ export class Instance {
   }
 
   #noQuorum(): BalsaError {
+    const { obstacle } = this.#context.ports
+    if (obstacle !== undefined)
+      return new BalsaError('DEADLINE', `the deadline passed before this member reached a leader; ${obstacle.reason}`, {
+        hint: obstacle.hint,
+      })
     const missing = this.#replica.status().configuration.members.filter(({ id }) => this.#replica.peerVersion(id) === null)
     const names = missing.map(({ name, address }) => `${name} (${address})`).join(', ')
     return new BalsaError('DEADLINE', `the deadline passed before this member reached a leader${names && `; not connected: ${names}`}`, {

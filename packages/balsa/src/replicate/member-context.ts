@@ -1,6 +1,6 @@
 /** The context that one member's components share: its replica, state machine and ports, and helpers to sleep and to append. */
 import { BalsaError, type Clock, type MemberId, type Random, type Replica, retryCall } from '@balsa/raft'
-import { AWAITED_BY, hasRule, isLeaderChange, RECOVERY } from '@balsa/raft/internal'
+import { AWAITED_BY, hasRule, isLeaderChange, type Obstacle, RECOVERY } from '@balsa/raft/internal'
 import type { Logger } from '@balsa/server'
 import type { CommandMachine, EntryResult } from './command-machine.js'
 import type { LogEntry, Part } from './entries.js'
@@ -24,6 +24,8 @@ export interface InstancePorts {
   readonly random: Random
   readonly logger: Pick<Logger, 'info' | 'error'>
   readonly supervisor?: Supervisor | undefined
+  /** A known cause that keeps this member from every peer. */
+  readonly obstacle?: Obstacle | undefined
 }
 
 const PART_HEADER_BYTES = 128

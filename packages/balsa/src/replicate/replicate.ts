@@ -19,7 +19,7 @@ import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type Ope
 import { aliased, type Deadline, withTimeout } from './aliases.js'
 import { stateSaverIn, saveState } from './backups.js'
 import { assemble, type CommandCalls, commandCalls, type Instance, type ReplicatedStatus } from './instance.js'
-import type { InstanceReplica } from './member-context.js'
+import type { InstancePorts, InstanceReplica } from './member-context.js'
 import { nodeSupervisor } from './node-supervisor.js'
 import { type Commands, type Definition, DEFINITION_OPTIONS, readProgram } from './program.js'
 import type { Unsubscribe } from './subscriptions.js'
@@ -163,12 +163,14 @@ async function open<State extends object, Defined extends Commands<State>>(
     keepAside: stateSaverIn(dataDir, logger, () => isStopping()),
     onMistake: ({ message, hint, stack }) => logger.error({ hint, stack }, message),
   })
+  let obstacle: InstancePorts['obstacle']
   const member = await openNodeMember({
     ...options,
     call: 'replicate',
     kind: 'replicate',
     cluster,
     reopens: true,
+    onObstacle: (found) => (obstacle = found),
     deadlineMs: timeoutMs,
     settings: () => ({ core, limits, snapshots, maxClusterVersion, busyPolling: false, stateMachine: assembly.newMachine() }),
   })
@@ -179,6 +181,7 @@ async function open<State extends object, Defined extends Commands<State>>(
     random: new NodeRandom(),
     logger,
     supervisor: nodeSupervisor,
+    obstacle,
   })
   const commandsWith = (call: CallOptions) =>
     commandCalls<Defined>(program, async (name, args) => instance.call(name, args, { timeoutMs, ...withTimeout(call) }))
