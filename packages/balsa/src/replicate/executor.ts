@@ -299,7 +299,8 @@ export class Executor {
       previous = changes
       count++
       // A schema ends the batch, so that the position of each call's record stays that of its request.
-      const schema = foreignFields?.schemaAfter(changes, state, draft)
+      const afterDrops = foreignFields?.schemaAfter(changes, state, draft)
+      const schema = guard?.schemaAfter(changes, state, draft, afterDrops) ?? afterDrops
       if (schema !== undefined) writeRecord(this.#writer, { schema, changes: NO_CHANGES })
       // Time-limited commands would share one async context, so each runs alone.
       if (isLimited || schema !== undefined || 2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break

@@ -3,8 +3,8 @@ import { BalsaError } from '@balsa/raft'
 import type { SessionCommand } from '@balsa/raft/internal'
 import type { CommandMachine } from './command-machine.js'
 import type { CallEntry, Schema } from './entries.js'
-import { type Field, nameOfField, objectAt, typeOf } from './fields.js'
-import { differs } from './flaws.js'
+import { type Field, findField, nameOfField, objectAt, typeOf } from './fields.js'
+import { differs, findFlaws, UNDEFINED } from './flaws.js'
 import { type CommandResult, failure } from './results.js'
 import { hasFormerType } from './schema.js'
 import { applyChanges, type Changes, NO_CHANGES, operationsOf } from './state/changes.js'
@@ -44,6 +44,7 @@ export class FieldGuard {
   readonly #suspects: readonly Field[]
   readonly #keys: ReadonlySet<unknown>
   readonly #checksTypes: boolean
+  #mayHaveMended = false
 
   /** A program that lacks a compatible migration does not check types, because that migration may have changed one. */
   constructor(fields: readonly Field[], schema: Schema, checksTypes: boolean) {
@@ -66,18 +67,27 @@ export class FieldGuard {
     })
   }
 
-  /** Like `machine.run`. A command may look for a missing field, if it does the same as with that field's default. */
+  /** Like `machine.run`. A command may look for a missing field, if it creates it or does the same as with its default. */
   run(machine: CommandMachine, call: SessionCommand, draft: Draft, observer?: Observer): Ran {
     if (this.#suspects.length === 0) return machine.run(call, draft, observer)
     const read = new Map<Field, UnfitField>()
+    const listed = new Set<object>()
     const ran = machine.run(call, draft, {
       onRead: (object, key) => {
         observer?.onRead(object, key)
         for (const unfit of this.#keys.has(key) ? this.unfitIn(machine.data.state, draft) : [])
           if (unfit.object === object && unfit.field.key === key) read.set(unfit.field, unfit)
       },
-      onWrite: (key) => observer?.onWrite?.(key),
+      onList: (object) => listed.add(object),
+      onWrite: (key) => {
+        observer?.onWrite?.(key)
+        this.#mayHaveMended ||= this.#suspects.some((field) => field.key === key || field.parent.some((each) => each === key))
+      },
     })
+    // A copy of an object lacks its missing fields too, and what the command reads from that copy is not observed.
+    const copied = listed.size === 0 ? [] : this.unfitIn(machine.data.state, draft).filter(({ object }) => listed.has(object))
+    if (copied.length > 0 && findFlaws(operationsOf(ran.changes)).some(({ kind }) => kind === 'NaN'))
+      for (const unfit of copied) if (unfit.storedType === undefined) read.set(unfit.field, unfit)
     const used = [...read.values()]
     const unfit = used.find(({ storedType }) => storedType !== undefined) ?? used[0]
     if (unfit === undefined || (unfit.storedType === undefined && !dependsOn(used, ran, machine, call, draft))) return ran
@@ -87,9 +97,23 @@ export class FieldGuard {
     })
     return { result: failure(error), changes: NO_CHANGES }
   }
+
+  /** Returns `schema` without the withheld fields that the last command has set, if any. A later command may then delete them. */
+  schemaAfter(changes: Changes, state: object, draft: Draft, schema: Schema = this.schema): Schema | undefined {
+    if (!this.#mayHaveMended) return undefined
+    this.#mayHaveMended = false
+    const { savepoint } = draft
+    applyChanges(state, changes, draft)
+    const mended = this.#suspects.flatMap(({ id }) => (this.#withheld.has(id) && findField(state, id, draft) !== null ? [id] : []))
+    draft.rollBack(savepoint)
+    return mended.length === 0 ? undefined : { ...schema, withheld: (schema.withheld ?? []).filter((id) => !mended.includes(id)) }
+  }
 }
 
-/** Runs the command again with the defaults of the missing fields, and compares its result, those fields and its other changes. */
+/**
+ * Whether a command has relied on missing fields. It has not if it created them without a flawed value. Otherwise it runs again with their
+ * defaults, and its result, those fields and its other changes must be the same.
+ */
 function dependsOn(missing: readonly UnfitField[], ran: Ran, machine: CommandMachine, call: SessionCommand, draft: Draft): boolean {
   const state = machine.data.state as object
   const fields = missing.map(({ field }) => field)
@@ -101,7 +125,11 @@ function dependsOn(missing: readonly UnfitField[], ran: Ran, machine: CommandMac
     draft.rollBack(savepoint)
     return [result.ok, decodeValue(result.value), stored, operationsOf(changes, fields)]
   }
+  applyChanges(state, ran.changes, draft)
+  const hasCreated = missing.every(({ field, object }) => draft.get(object, field.key) !== undefined)
+  draft.rollBack(savepoint)
   const first = outcomeOf(ran)
+  if (hasCreated && findFlaws([first]).every(({ kind }) => kind === UNDEFINED)) return false
   for (const { field, object } of missing) draft.set(object, field.key, cloneState(field.value))
   const withDefaults = outcomeOf(machine.run(call, draft))
   return differs(first, withDefaults, outcomeOf(machine.run(call, draft)))

@@ -44,6 +44,12 @@ describe.each([
     expect(await cluster.read(whole)).toEqual(stored)
   })
 
+  it('a migration fails if it stores a property of a new object', async () => {
+    const roles = (state: Shop & { defaults?: { role: string } }) => state.users.push({ role: state.defaults?.role })
+    const next = { version, initial: { ...initial, defaults: { role: 'member' } }, commands, migrations: { roles } }
+    await expect((await open()).deploy(next)).rejects.toThrow('it read state.defaults,')
+  })
+
   it('a migration may give a new field a default, draw random values and copy optional data', async () => {
     const cluster = await deploy(everyUser((state) => ({ vat: state.vat ?? 19, id: randomUUID(), name: state.users[0]?.['nickname'] })))
     const users = [{ spent: 5, vat: 19, id: expect.any(String), name: undefined }]
@@ -96,6 +102,7 @@ describe('a withheld field', () => {
   it.each<(state: Counted) => unknown>([
     (state) => state.stats.refunds < 5,
     (state) => state.stats.log.push('a'),
+    (state) => ++(state.stats = { ...state.stats }).refunds,
     (state) => [(state.total += state.stats.refunds), (state.stats.refunds = 0)],
     (state) => `${randomUUID()} ${state.stats.refunds}`,
   ])('fails a command whose outcome depends on it (%#)', async (change) => {
@@ -109,8 +116,18 @@ describe('a withheld field', () => {
     [(state) => [(state.stats.log ??= []).push(randomUUID()), (state.total = Math.random())][0], 1],
     [({ stats }) => ++Object.assign(stats, { refunds: 7 }).refunds, 8],
     [({ stats }) => Object.keys({ ...stats }).length, 3],
+    [({ stats }) => Object.hasOwn(stats, 'refunds') || Object.assign(stats, { refunds: 4 }).refunds, 4],
   ])('lets a command run that supplies the default, sets it or does not name it (%#)', async (change, result) => {
     expect(await (await replaceCounter(change)).cluster.commands.change()).toBe(result)
+  })
+
+  it('may be deleted once a command has set it', async () => {
+    let calls = 0
+    const { cluster } = await replaceCounter(({ stats }) =>
+      [() => (stats.refunds = 1), () => Reflect.deleteProperty(stats, 'refunds'), () => stats.refunds][calls++]?.(),
+    )
+    for (const result of [1, true, undefined]) expect(await cluster.commands.change()).toBe(result)
+    expect(cluster.status(1).missingFields).toEqual(['state.stats.log'])
   })
 
   it('stays withheld when a migration moves its object, and may be deleted once it has been set', async () => {
@@ -164,6 +181,18 @@ describe('a field that has changed its type', () => {
     const cluster = await testCluster({ size: 1, ...release({ value: before }) })
     await cluster.commands.set(value)
     expect([await (await cluster.deploy(release({ value: after }))).commands.get(), cluster.warnings]).toEqual([value, []])
+  })
+
+  it('is not assumed for old code if commands had stored the new type already', async () => {
+    const cluster = await testCluster({ size: 1, ...release({ value: false }) })
+    await cluster.commands.set('bob')
+    for (const value of ['', false, '']) expect(await (await cluster.deploy(release({ value }))).commands.get()).toBe('bob')
+  })
+
+  it('may keep a value of the old type that a migration has looked at', async () => {
+    const migrations = { zero: (state: Loose) => state['value'] === 0 && both.set(state, 'unlimited') }
+    const cluster = await testCluster({ size: 1, from: release({ value: 10 }), ...release({ value: 'unlimited' }), migrations })
+    expect(await cluster.commands.get()).toBe(10)
   })
 
   it('by a compatible migration does not stop the old code', async () => {

@@ -74,6 +74,10 @@ export class OtherRun {
     return entry !== undefined && flawOf(entry[1]) === kind
   }
 
+  hasValueFor({ spot }: Flaw): boolean {
+    return this.#entryAt(spot)?.[1] !== undefined
+  }
+
   /** Whether the flaw's place holds what null would make of it: a copy of null, or a value that was computed from it. */
   hasNullFor({ kind, spot }: Flaw): boolean {
     const [key, value] = this.#entryAt(spot) ?? []

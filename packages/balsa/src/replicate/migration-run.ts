@@ -7,7 +7,7 @@ import { outsideContext } from '@balsa/host/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
 import type { CommandMachine } from './command-machine.js'
 import type { BatchRecord, Schema } from './entries.js'
-import { type Field, nameOf, nameOfField, objectLacking } from './fields.js'
+import { type Field, nameOf, nameOfField, objectAt, objectLacking } from './fields.js'
 import { differs, findFlaws, type Flaw, nameOfFlaw, OtherRun, TEXT, UNDEFINED, UNDEFINED_KEY } from './flaws.js'
 import { isNewState } from './returned-state.js'
 import { type FieldPlan, NewFields } from './new-fields.js'
@@ -43,6 +43,8 @@ const isNumeric = ({ kind }: Flaw): boolean => ![TEXT, UNDEFINED, UNDEFINED_KEY]
 export class MigrationRun {
   /** The reasons why the result may be wrong, each with a hint. */
   readonly doubts = new Map<string, string>()
+  /** The IDs of the fields that the migrations have read, and whose type is therefore their concern. */
+  readonly visited = new Set<string>()
   readonly #machine: CommandMachine
   readonly #program: Program
   readonly #names: readonly string[]
@@ -90,9 +92,16 @@ export class MigrationRun {
   }
 
   #runAll(draft: Draft): BatchRecord[] {
+    const fieldsByObject = new Map<object | null, Map<unknown, string>>()
+    for (const { id, parent, key } of this.#fields) {
+      const object = objectAt(this.#state, parent)
+      fieldsByObject.set(object, (fieldsByObject.get(object) ?? new Map<unknown, string>()).set(key, id))
+    }
     return this.#names.map((migration) => {
       const observer: Observer = {
         onRead: (object, key) => {
+          const id = fieldsByObject.get(object)?.get(key)
+          if (id !== undefined) this.visited.add(id)
           if (typeof key !== 'string' || key in Object.prototype || draft.has(object, key) || !isRecord(object)) return
           const keys = this.#missed.get(object) ?? new Map<string, string>()
           this.#missed.set(object, keys.set(key, keys.get(key) ?? migration))
@@ -158,8 +167,13 @@ export class MigrationRun {
   #requireFields(flaws: readonly Flaw[], plan: FieldPlan): void {
     for (const [field, object] of this.#notThereYet(plan)) {
       const migration = this.#missed.get(object)?.get(field.key)
-      const flaw = migration === undefined ? undefined : this.#causedBy([[object, field.key, null]], flaws)
-      if (migration === undefined || flaw === undefined) continue
+      if (migration === undefined || flaws.length === 0) continue
+      // `?.` gives undefined for null too, so an object is also tried with its default.
+      const isCopy = (state: OtherRun): Flaw | undefined => flaws.find((each) => each.kind === UNDEFINED && state.hasValueFor(each))
+      const flaw =
+        this.#causedBy([[object, field.key, null]], flaws) ??
+        (isObject(field.value) ? this.#tryWith([[object, field.key, field.value]], isCopy) : undefined)
+      if (flaw === undefined) continue
       const reason = `it would store ${flaw.kind} in ${nameOfFlaw(flaw)}; it read ${nameOfField(field)}, which the state lacks`
       throw failed([migration], reason, MISSING_HINT)
     }

@@ -157,7 +157,16 @@ export class Migrator {
       const record = machine.withDraft((draft, state) => {
         for (const { changes } of records) applyChanges(state, changes, draft)
         const code = (view: object): void => (isFirst ? restoreBuffers(machine.initial, view) : addFields(added, view))
-        const deploy = { program, fields: this.#fields, migrated: pending, plan, clusterVersion, state, editor: draft }
+        const deploy = {
+          program,
+          fields: this.#fields,
+          migrated: pending,
+          plan,
+          visited: run.visited,
+          clusterVersion,
+          state,
+          editor: draft,
+        }
         const { changes } = machine.runCode('initial', code, { draft, keepsBuffers: true })
         return { schema: nextSchema(this.#lastSchema, deploy), changes }
       })

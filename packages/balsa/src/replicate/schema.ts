@@ -12,11 +12,16 @@ export interface Deploy {
   /** The migrations that the deploy has run. */
   readonly migrated: readonly string[]
   readonly plan: FieldPlan
+  /** The IDs of the fields that the migrations have read. */
+  readonly visited: ReadonlySet<string>
   readonly clusterVersion: number
   /** The state after the migrations, to be read through `editor`. */
   readonly state: object
   readonly editor: Editor
 }
+
+/** The recorded type of a field in which commands store several types. */
+const ANY_TYPE = 'Any'
 
 const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])]
 
@@ -63,13 +68,21 @@ export function nextSchema(last: Schema, deploy: Deploy): Schema {
   }
 }
 
-function typesAfter(last: Schema, { fields, plan, state, editor }: Deploy, known: ReadonlySet<string>): Map<string, string> {
+function typesAfter(
+  last: Schema,
+  { fields, migrated, plan, visited, state, editor }: Deploy,
+  known: ReadonlySet<string>,
+): Map<string, string> {
   const earlier = last.types ?? last.initial ?? new Map<string, string>()
   const types = new Map([...earlier].filter(([id]) => known.has(id)))
   for (const field of fields) {
     const found = findField(state, field.id, editor)
-    const isKept = found !== null && hasFormerType(field, found.value, earlier.get(plan.earlierIds.get(field.id) ?? field.id))
-    types.set(field.id, typeOf(isKept ? found.value : field.value))
+    const [own, former] = [typeOf(field.value), earlier.get(plan.earlierIds.get(field.id) ?? field.id)]
+    const hasOwnAlready =
+      migrated.length === 0 && former !== undefined && former !== 'Null' && former !== own && typeOf(found?.value) === own
+    if (former === ANY_TYPE || hasOwnAlready) types.set(field.id, ANY_TYPE)
+    else if (found !== null && hasFormerType(field, found.value, former) && !visited.has(field.id)) types.set(field.id, typeOf(found.value))
+    else types.set(field.id, own)
   }
   return types
 }
@@ -77,7 +90,7 @@ function typesAfter(last: Schema, { fields, plan, state, editor }: Deploy, known
 function withheldAfter(last: Schema, { fields, plan, state, editor }: Deploy, types: Schema['types']): string[] {
   const added = new Set([...plan.added.keys()].map(({ id }) => id))
   const withheld = new Set([...(last.withheld ?? []), ...plan.withheld.map(({ id }) => id)])
-  const retyped = new Set(fields.flatMap(({ id, value }) => (types?.get(id) === typeOf(value) ? [] : [id])))
+  const retyped = new Set(fields.flatMap(({ id, value }) => ([typeOf(value), ANY_TYPE].includes(types?.get(id) ?? '') ? [] : [id])))
   // The fields inside such a field are withheld with it. Otherwise they would pass for deleted if a migration leaves one out.
   for (const { id, parent } of fields) {
     const parentId = idOf(parent)
