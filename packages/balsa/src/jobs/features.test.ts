@@ -204,6 +204,8 @@ describe('a once key', () => {
     const { id } = await queue.add(1, keyed)
     for (const path of [`job/${id}`, 'pending/c']) await store.delete(`_jobs/1/q/${path}`)
     expect([(await queue.add(2, keyed)).added, (await queue.add(3, keyed)).added]).toEqual([true, false])
+    await store.advance(30 * DAY_MS)
+    expect((await keys()).filter((key) => key.includes('\0'))).toEqual([])
   })
 })
 

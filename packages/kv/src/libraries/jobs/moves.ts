@@ -1,6 +1,7 @@
 /** The operations that add jobs and move tokens. See layout.ts for the keys. */
 import { toBytes } from '../../api/calls/selection.js'
 import type { BytesLike, Condition, Operation, OperationResult } from '../../api/store-types.js'
+import { MAX_LEASE_TTL_MS } from '../../model/limits.js'
 import {
   coalesceOf,
   endOf,
@@ -49,10 +50,21 @@ export const indexJob = (layout: Layout, { id, record }: NewJob): Operation[] =>
 export const unindexJob = (layout: Layout, id: string, record: JobRecord): Operation[] =>
   indexPaths(id, record).map((path) => layout.delete(path))
 
+/** How long a job with both kinds of key may stay unfinished after it is due, and still hold its `once` key. */
+const OVERDUE_GUARD_MS = 30 * 86_400_000
+
+/** Earlier releases leave the guard of a job with a `coalesce` key behind (see `withOnceGuard`), so that one expires in the end. */
+function putGuard(layout: Layout, path: string, id: string, record: JobRecord, onceMs = 0): Operation {
+  if (coalesceOf(record) === undefined) return layout.put(path, id)
+  const ttlMs = Math.min(MAX_LEASE_TTL_MS, (record.dueMs ?? record.addedMs) - record.addedMs + onceMs + OVERDUE_GUARD_MS)
+  return { type: 'put', key: layout.key(path), value: id, ttlMs }
+}
+
 /** Returns operations that enqueue the job and take its keys, whoever has them. */
 export function takeKeys(layout: Layout, job: NewJob): Operation[] {
   const { id, once, record } = job
   const take = (path: string): Operation => {
+    if (once !== undefined && path === guardPath(once.key)) return putGuard(layout, path, id, record, once.ttlMs)
     if (once === undefined || path !== holderPath('once', once.key)) return layout.put(path, id)
     return once.ttlMs === 0 ? layout.delete(path) : { type: 'put', key: layout.key(path), value: id, ttlMs: once.ttlMs }
   }
@@ -79,8 +91,11 @@ export const dropGuard = (layout: Layout, id: string, { once }: JobRecord): Oper
   typeof once === 'string' ? [freeKey(layout, guardPath(once), id)] : []
 
 /** Guards the `once` key of a job that has had it before, unless a later job has taken that key. */
-export const restoreGuard = (layout: Layout, id: string, { once }: JobRecord): Operation[] =>
-  typeof once === 'string' ? [when([layout.unchanged(guardPath(once), 0)], [layout.put(guardPath(once), id)])] : []
+export function restoreGuard(layout: Layout, id: string, record: JobRecord): Operation[] {
+  if (typeof record.once !== 'string') return []
+  const path = guardPath(record.once)
+  return [when([layout.unchanged(path, 0)], [putGuard(layout, path, id, record)])]
+}
 
 /** Whether any branch of the operations puts the key. */
 export function putsKey(operations: readonly Operation[], key: BytesLike): boolean {
