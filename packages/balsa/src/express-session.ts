@@ -28,7 +28,8 @@ export class ExpressSessionStore extends Store {
 
   /** Stores a session until its cookie expires. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    return settle(this.#sessions.set(id, session), callback)
+    // `touch` does not rewrite the stored `cookie.expires`, so in an explicit `save()` of an active session that date may have passed.
+    return settle(this.#sessions.set(id, session, session.cookie?.originalMaxAge ?? 0), callback)
   }
 
   /** Renews a session's expiry without sending its value. It never revives a destroyed session. */

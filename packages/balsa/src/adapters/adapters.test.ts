@@ -82,6 +82,16 @@ it('express-session keeps a session until its cookie expires', async () => {
   expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(HOUR_MS)]).toEqual([true, true, false])
 })
 
+it('saves a session that was kept alive past its stored date, but not one that the application has expired', async () => {
+  const store = await openStore()
+  const sessions = new ExpressSessionStore(store)
+  const withMaxAge = (originalMaxAge: number) => ({ cookie: { expires: new Date(0), originalMaxAge } }) as SessionData
+  await sessions.set('id', withMaxAge(HOUR_MS))
+  expect((await store.getWithTtl('sessions/id'))?.remainingMs).toBe(HOUR_MS)
+  await sessions.set('id', withMaxAge(-1))
+  expect(await sessions.get('id')).toBe(null)
+})
+
 it('lists, counts and clears sessions, and revives none', async () => {
   const store = await openStore()
   await store.put('other', '')

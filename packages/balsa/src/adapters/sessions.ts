@@ -36,8 +36,8 @@ export class Sessions {
   }
 
   /** Uses plain `JSON.stringify`, like other session stores: a JSON view would refuse a session that has a function or a Map. */
-  async set(id: string, session: StoredSession): Promise<void> {
-    const ttlMs = this.#ttlMsOf(session)
+  async set(id: string, session: StoredSession, maxAgeMs = 0): Promise<void> {
+    const ttlMs = maxAgeMs > 0 ? toTtlMs(maxAgeMs) : this.#ttlMsOf(session)
     await (ttlMs === null ? this.keys.delete(id) : this.keys.put(id, JSON.stringify(session), { ttlMs }))
   }
 
