@@ -58,6 +58,8 @@ class Node {
     machine.run(epoch(term, { clusterVersion: this.#clusterVersion }), ...early, { type: 'clock', term, wallMs: 1e12 + clock.now() })
     const retention = { autoCompaction: this.#setting, hasAutoCompaction: this.#setting !== null }
     this.#duty = new LeaderDuty({ clock, machine, random: new SeededRandom(1), peerVersions: () => [null], ...retention })
+    // The epoch above stands for this command. Without the call, the duty would begin a second one.
+    this.#duty.firstCommand({ index: 2 })
     const propose = async (command: Uint8Array): Promise<void> => {
       machine.run(command)
       if (decodeCommand(command).type === 'compact') this.compactions.push(this.compacted)
@@ -107,10 +109,10 @@ describe('a periodic retention', () => {
     }
   })
 
-  it('does not age a write by downtime that came before it', async () => {
+  it.each([[[]], [[epoch(77)]]])('does not age a write by downtime that came before it (later epochs: %j)', async (later) => {
     const node = new Node(setting)
     node.write(1, SECOND / 10)
-    await node.restart(DAY, put('key'), put('key'))
+    await node.restart(DAY, put('key'), put('key'), ...later)
     node.idle(5 * SECOND)
     expect([node.compacted, node.machine.revision]).toEqual([2, 4])
   })

@@ -246,13 +246,14 @@ export class StoreWrites {
   /** Runs before every command: expires overdue leases, and sweeps a little of the compacted history. */
   prepare(timeMs: number, command: Command | null = null): void {
     if (command?.type === 'clock' || this.#hasOverdue(timeMs)) return toEnd(this.prepareInSteps(timeMs, command, STEP_KEYS))
-    this.#recordAge(timeMs, false)
+    this.#recordAge(timeMs, null)
     sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
   *prepareInSteps(timeMs: number, command: Command | null, stepKeys: number): Steps<void> {
+    const readInEpoch = this.#counters.cluster.keyClock?.epoch ?? 0
     const isClockSet = command?.type === 'clock' && this.#setKeyClock(command.term, command.wallMs, timeMs)
-    this.#recordAge(timeMs, isClockSet)
+    this.#recordAge(timeMs, isClockSet ? readInEpoch : null)
     if (isClockSet || this.#hasOverdue(timeMs)) {
       const { historyBytes } = this.#counters
       if (isClockSet) yield* this.#leaseWrites.catchUp(timeMs, stepKeys)
@@ -262,13 +263,13 @@ export class StoreWrites {
     sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
   }
 
-  /** `isClockSet`: downtime has just been counted. The revisions of this epoch came after it, so they must not age by it. */
-  #recordAge(timeMs: number, isClockSet: boolean): void {
+  /** `downSinceEpoch`: the downtime since that epoch has just been counted. Later epochs may have come after it, and must not age by it. */
+  #recordAge(timeMs: number, downSinceEpoch: number | null): void {
     const { cluster, revision, compactedRevision } = this.#counters
     const ages = cluster.ages ?? []
     const nowMs = timeMs + downtimeOf(cluster)
-    if (!isClockSet && !isSpanOver(ages, nowMs)) return
-    const afterRevision = isClockSet ? (cluster.epochs.at(-1)?.revision ?? revision) : revision
+    if (downSinceEpoch === null && !isSpanOver(ages, nowMs)) return
+    const afterRevision = cluster.epochs.find(({ number }) => number > (downSinceEpoch ?? Infinity))?.revision ?? revision
     this.#counters.cluster = { ...cluster, ages: withSpan(ages, afterRevision, compactedRevision, nowMs) }
     if (hasRule(cluster.version, 'revisionAges')) writeCluster(this.#batch, this.#counters.cluster)
   }
