@@ -5,8 +5,8 @@ COPY . .
 RUN npm ci --ignore-scripts && npm pack
 
 FROM node:22-bookworm-slim
-RUN --mount=from=build,source=/src,target=/src \
-    npm install --global --ignore-scripts /src/balsa-*.tgz \
+COPY --from=build /src/balsa-*.tgz /tmp/
+RUN npm install --global --ignore-scripts /tmp/balsa-*.tgz \
  && npm cache clean --force \
  && install -d -o 1000 -g 0 -m 0770 /var/lib/balsa
 USER 1000

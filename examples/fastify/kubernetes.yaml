@@ -12,6 +12,8 @@ metadata:
   name: shop
 data:
   MEMBERS: '{"shop-0":"shop-0.shop-members:7000","shop-1":"shop-1.shop-members:7000","shop-2":"shop-2.shop-members:7000"}'
+  # For balsactl in a pod.
+  BALSA_ENDPOINTS: peer://shop-0.shop-members:7000,peer://shop-1.shop-members:7000,peer://shop-2.shop-members:7000
 ---
 apiVersion: v1
 kind: Service
@@ -50,7 +52,7 @@ metadata:
 spec:
   serviceName: shop-members
   replicas: 3
-  # At the first start, no member is ready until all three run.
+  # At the first start, no member is ready until all three run. With this policy a rollout can begin while a member is down, so check first.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: shop, role: member }

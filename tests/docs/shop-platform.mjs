@@ -28,7 +28,7 @@ export async function platform(directory, project, ids, domain = '') {
   hub.start([process.execPath, '-e', RELAY, directory, ...hosts.map(({ ip }) => ip)])
   const dockerfile = readFileSync(join(project, 'Dockerfile'), 'utf8')
   const command = JSON.parse(/^CMD (.*)/m.exec(dockerfile)?.[1] ?? '')
-  const image = Object.fromEntries([...dockerfile.matchAll(/^ENV (\w+)=(.*)/gm)].map((match) => match.slice(1)))
+  const image = Object.fromEntries([...dockerfile.matchAll(/^ENV (?!PATH=)(\w+)=(.*)/gm)].map((match) => match.slice(1)))
   /** @type {Map<string, import('../compat/checks.mjs').Running>} */
   const running = new Map()
   /** The instances that a load balancer would use. @type {Set<string>} */
