@@ -39,6 +39,7 @@ export default {
         'scripts/*.mjs',
         'tests/mutants/*.mjs',
         'tests/compat/runtime-smoke.mjs',
+        'tests/compat/containers/buyers.mjs',
         'tests/compat/redis/application.mjs',
         'tests/release/record-fixtures.mjs',
         'bench/load/app-calls.mjs',

@@ -22,5 +22,6 @@ export const SUITES = {
   snapshots: () => import('./snapshots.mjs'),
   kubernetes: () => import('./kubernetes.mjs'),
   deploy: () => import('./deploy.mjs'),
+  containers: () => import('./containers.mjs'),
   console: () => import('./console.mjs'),
 }
