@@ -74,6 +74,8 @@ export class AccessWorkload {
     const missed = new MissedRights(this.#world, this.#members, this.#model, (error) => loops.failed(error))
     loops.repeat(PAUSE_MS / 6, async () => missed.readAtStartingMembers())
     loops.repeat(PAUSE_MS / 2, async () => missed.logIn())
+    const revoke = () => root.execute({ type: 'auth', change: { type: 'revokeRole', user: GUEST, role: ROLE } }, DEADLINE_MS)
+    loops.repeat(PAUSE_MS, () => missed.missRevocation(revoke, () => loops.isRunning))
   }
 
   stop(): void {

@@ -2,6 +2,7 @@ import type { SeededRandom } from '@balsa/raft'
 import { type Actor, type Authorization, GUARDED_KEY, GUEST } from '../invariants/authorization.js'
 import { violate } from '../invariants/violate.js'
 import type { KvMember, KvMembers } from '../world/kv-members.js'
+import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { bytesOf } from './direct-client.js'
 
@@ -19,6 +20,7 @@ export class MissedRights {
   readonly #model: Authorization
   readonly #random: SeededRandom
   readonly #failed: (error: unknown) => void
+  #hasMissed = false
 
   constructor(world: World, members: KvMembers, model: Authorization, failed: (error: unknown) => void) {
     this.#world = world
@@ -26,6 +28,27 @@ export class MissedRights {
     this.#model = model
     this.#random = world.random.fork()
     this.#failed = failed
+  }
+
+  /**
+   * Once in a run, stops a follower that knows the guest's right to read, takes the right away with `revoke`, and reads at the follower as
+   * soon as it is back. The stop is clean, because after a simulated crash the recovery would hide the state anyway.
+   */
+  async missRevocation(revoke: () => Promise<unknown>, isRunning: () => boolean): Promise<void> {
+    const { serving } = this.#members
+    const knowsRight = ({ machine: { guard } }: KvMember) => guard.authorizer.enabled && guard.authorizer.ofWatch(GUEST, RANGE) === null
+    const victim = serving.find((each) => each.replica.role === 'follower' && knowsRight(each))?.life.member
+    if (this.#hasMissed || victim === undefined || serving.length < 3 || !victim.stop()) return
+    this.#hasMissed = true
+    for (let waitedMs = 0; waitedMs < DEADLINE_MS && victim.life !== null; waitedMs += 10) await sleep(this.#world, 10)
+    await revoke().catch(this.#failed)
+    if (victim.life !== null || victim.out) return
+    victim.start()
+    for (let waitedMs = 0; waitedMs < DEADLINE_MS && isRunning(); waitedMs++) {
+      const member = this.#members.serving.find(({ life }) => life.member === victim)
+      if (member !== undefined) return void this.#read(member, GUEST).catch(this.#failed)
+      await sleep(this.#world, 1)
+    }
   }
 
   readAtStartingMembers(): void {
