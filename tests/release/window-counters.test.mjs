@@ -28,7 +28,7 @@ for (const name of [RELEASES[0], RELEASES.at(-1)]) {
         const ports = { clock, random: new NodeRandom(), crc32, dialer: dialerFor(clock, null) }
         const client = Client.open({ endpoints: [endpoint], deadlineMs: 30_000, ...ports })
         const counting = Promise.all([client.increment('n', 1, { windowMs }), client.put('after', '')])
-        const [{ value, remainingMs }] = await counting.finally(() => client.close())
+        const [{ value, remainingMs }] = await counting.finally(() => void client.close())
         assert.deepEqual([value, remainingMs > 0 && remainingMs <= windowMs], [++count, true])
       }
     }

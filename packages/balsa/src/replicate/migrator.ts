@@ -1,7 +1,7 @@
 /**
  * Brings the state to this member's program in one step: the pending migrations (migration-run.ts), then the new fields of `initial`
- * (new-fields.ts), then the `Schema` that records both (schema.ts). The step is one batch, so it takes effect once, and wholly or not at all.
- * Afterwards field-guard.ts keeps commands away from the fields that still need a migration.
+ * (new-fields.ts), then the `Schema` that records both (schema.ts). The step is one batch, so it takes effect once, and wholly or not at
+ * all. Afterwards field-guard.ts keeps commands away from the fields that still need a migration.
  *
  * The state has a schema from cluster version 4. Writing a schema is also what raises the cluster version.
  */

@@ -10,7 +10,10 @@ import { memberTls } from '../tls.js'
 
 const MAX_PORT = 65_535
 
-/** `balsactl console`: serves the console of a cluster that has only peer ports. It opens no browser, whose arguments other users could read. */
+/**
+ * `balsactl console`: serves the console of a cluster that has only peer ports. It opens no browser, whose arguments other users could
+ * read.
+ */
 export async function serveConsole(flags: CommonFlags & { readonly port?: string }, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const { port = '0' } = flags

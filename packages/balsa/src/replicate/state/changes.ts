@@ -109,7 +109,7 @@ function isAt(link: Link, path: readonly string[]): boolean {
   return at === null
 }
 
-/** Lists the operations with their arguments, for inspection. It leaves out those that change the `ignored` properties or their contents. */
+/** Lists the operations with their arguments, for inspection, except those that change the `ignored` properties or their contents. */
 export function operationsOf(
   changes: Changes,
   ignored: readonly { readonly parent: readonly string[]; readonly key: string }[] = [],
