@@ -33,7 +33,10 @@ export async function prepareBaseImage() {
   cpSync(process.execPath, join(CONTEXT, 'local/bin/node'))
 }
 
-/** Runs a script on this machine with the image's npm, which adds what it installs to the image's cache. @param {string} cwd @param {string} script */
+/**
+ * Runs a script on this machine with the image's npm, which adds what it installs to the image's cache.
+ * @param {string} cwd @param {string} script
+ */
 export function installForImage(cwd, script) {
   const PATH = `${join(CONTEXT, 'local/bin')}${delimiter}${process.env['PATH']}`
   const npm = { npm_config_cache: join(CONTEXT, 'cache'), npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
@@ -45,8 +48,9 @@ export async function importBaseImage(engine) {
   const registry = (await succeed(['npm', 'config', 'get', 'registry'])).trim()
   const dockerfile = `FROM minimal-debian
 COPY local /usr/local
-COPY cache/_cacache /root/.npm/_cacache
+COPY cache/_cacache /var/cache/npm/_cacache
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin npm_config_offline=true npm_config_registry=${registry}
+ENV npm_config_cache=/var/cache/npm
 `
   writeFileSync(join(CONTEXT, 'Dockerfile'), dockerfile)
   await engine.shell(CONTEXT, { DEBIAN }).run(`docker image inspect minimal-debian || docker import "$DEBIAN" minimal-debian

@@ -85,7 +85,10 @@ export class Engine {
     return engine
   }
 
-  /** A shell in `cwd` and the engine's namespaces, where published ports are on loopback. @param {string} cwd @param {Record<string, string>} env */
+  /**
+   * A shell in `cwd` and the engine's namespaces, where published ports are on loopback.
+   * @param {string} cwd @param {Record<string, string>} env
+   */
   shell(cwd, env = {}) {
     const at = `/proc/${this.#init.out.trim()}/ns`
     const enter = [`--net=${at}/net`, `--mount=${at}/mnt`, `--pid=${at}/pid_for_children`]

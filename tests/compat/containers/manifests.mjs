@@ -85,7 +85,10 @@ async function checkManifests(shell, checks) {
   })
 }
 
-/** @param {import('./engine.mjs').Engine} engine @param {string} directory @param {string} balsad @param {import('../checks.mjs').Checks} checks */
+/**
+ * @param {import('./engine.mjs').Engine} engine @param {string} directory @param {string} balsad
+ * @param {import('../checks.mjs').Checks} checks
+ */
 export async function applyManifests(engine, directory, balsad, checks) {
   const cwd = join(directory, 'kubernetes')
   mkdirSync(cwd)

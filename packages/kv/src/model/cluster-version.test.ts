@@ -48,8 +48,8 @@ it('stores the cluster version in the tables and in snapshots, but writes no rec
 })
 
 it.each([
-  ['machine', 7],
-  ['cluster', 6],
+  ['machine', 8],
+  ['cluster', 7],
 ])('reports a %s record in a newer format as NEWER_VERSION, even if the counters are unreadable', (key, format) => {
   const backend = new MemoryBackend({ persistent: true })
   backend.write(1, (batch) => {
@@ -60,7 +60,7 @@ it.each([
 })
 
 it('throws NEWER_VERSION for an unsupported cluster version or transaction operation', () => {
-  expect(() => machineAfter(epoch(1, { clusterVersion: 6 }))).toThrow(NEWER)
+  expect(() => machineAfter(epoch(1, { clusterVersion: 7 }))).toThrow(NEWER)
   expect(() => new DrivenMachine({ maxClusterVersion: 1 }).run(epoch(1))).toThrow(NEWER)
   const unknown = encodeCommand(put('a')).slice()
   unknown[7] = 99
