@@ -118,7 +118,11 @@ async function sockets(ports) {
       ['fetch', []],
       ['emit', 'end'],
     ]
-    for (const step of steps) results.push([step[0], await ann.does(...step)])
+    for (const step of steps) {
+      results.push([step[0], await ann.does(...step)])
+      // The Redis adapter disconnects a local socket only when its own request comes back, so the next fetch could still list it.
+      if (step[0] === 'disconnect') await until(() => cy.socket.disconnected && dan.socket.disconnected, { what: 'the disconnects' })
+    }
     await eve.does('emit', 'end')
     await until(() => clients.every(({ events }) => /^(end|io server disconnect)$/.test(events.at(-1)?.[0])), { what: 'the last events' })
     return { results, events: clients.map(({ events }) => [...events]) }
