@@ -16,7 +16,6 @@ const NOT_RUN: readonly (readonly [place: string, language: string, reason: stri
   ['docs/simulation.md', 'sh', SUITE_COMMANDS],
   ['docs/kubernetes.md', 'sh', 'needs Kubernetes and etcd'],
   ['docs/deployment.md#systemd', 'sh', 'needs systemd'],
-  ['docs/deployment.md#docker-compose', 'sh', 'needs Docker'],
 ]
 
 const sources = readRepository().filter(({ path }) => !path.startsWith('.'))

@@ -1,11 +1,15 @@
 // @ts-check
 /** What happens to the tutorial's shop, in order. Each step starts and ends with a healthy shop, which is audited in between. */
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { codeOf } from '../../docs/blocks.mjs'
+import { eventually } from './shop.mjs'
 
 /** @typedef {import('./shop.mjs').Shop} Shop */
 
 const RELEASE = codeOf('docs/tutorial.md#a-release', 'sh')
+/** Longer than the ten seconds for which a member must be silent before one at another address can replace it. */
+const SILENCE_MS = 15_000
 
 /** @param {Shop} shop */
 async function release({ shell, containers }) {
@@ -43,6 +47,32 @@ async function missMembers({ shell }) {
   const { code, err } = await shell.attempt('docker compose run --rm -e MEMBERS= -e REQUIRE_VOLUME=false web timeout 60 node server.mjs')
   assert.equal(code, 1)
   assert.match(err, /members is missing/)
+}
+
+/** Staging has production's secret and names, and lists production's address for `b`. @param {Shop} shop */
+async function listWrongAddress(shop) {
+  const members = await shop.members()
+  const instances = {
+    'staging-c': '-e ID=c -e CLUSTER_TOKEN=staging',
+    'tokenless-c': '-e ID=c -e CLUSTER_TOKEN=',
+    'staging-web': '-e CLUSTER_TOKEN=staging',
+  }
+  for (const [name, variables] of Object.entries(instances)) {
+    const list = JSON.stringify({ a: 'staging-a:7000', b: 'b:7000', c: `${name.replace('web', 'c')}:7000` })
+    await shop.shell.run(`docker compose run --detach --name ${name} -e MEMBERS='${list}' -e REQUIRE_VOLUME=false ${variables} web`)
+  }
+  const logOf = (/** @type {string} */ name) => shop.shell.run(`docker logs ${name} 2>&1`)
+  await eventually('the error of staging-c', async () => /another token/.test(await logOf('staging-c')))
+  const waiting = ['tokenless-c', 'staging-web']
+  for (const name of waiting) await eventually(`a warning of ${name}`, async () => /"level":40/.test(await logOf(name)))
+  await shop.shell.run('docker compose stop c')
+  await sleep(SILENCE_MS)
+  for (const name of waiting) {
+    assert.equal(await shop.shell.run(`docker inspect --format '{{.State.Status}}' ${name}`), 'running\n')
+    assert.doesNotMatch(await logOf(name), /Server listening/)
+  }
+  await shop.shell.run(`docker rm --force ${Object.keys(instances).join(' ')}; docker compose up --wait c`)
+  assert.deepEqual(await shop.members(), members)
 }
 
 /** @param {Shop} shop */
@@ -87,6 +117,13 @@ async function loseAllVolumes(shop) {
 }
 
 /** @param {Shop} shop */
+async function undoDeletion(shop) {
+  const backedUp = await backUp(shop)
+  await shop.balsactl('del --prefix orders/')
+  await restore(shop, backedUp)
+}
+
+/** @param {Shop} shop */
 async function loseMajority(shop) {
   // An order that `a` acknowledges follows all earlier orders in its log.
   const reachedA = shop.orders.length
@@ -108,7 +145,9 @@ export const SHOP_STEPS = [
   ['a member replaces its lost volume, and no release starts meanwhile', loseVolume],
   ['a release that misses its volume stops at the first member', missVolume],
   ['an instance with a secret but no members fails', missMembers],
+  ["one wrong address in staging's list replaces nobody, and reaches no data", listWrongAddress],
   ['balsactl and the console show the shop', observe],
   ['members that have all lost their volumes wait, and a restore brings the shop back', loseAllVolumes],
+  ['a restore undoes a deletion', undoDeletion],
   ['a recovery keeps the orders that had reached the survivor', loseMajority],
 ]
