@@ -88,6 +88,7 @@ export const longSuites = [
   { name: 'lab-long', run: program(lab('--filter', SOAK_SCENARIOS.join()), SOAK) },
   { name: 'unit-long', run: vitest([...SOAK_VITESTS, `--testTimeout=${20 * minutes}`], SOAK) },
   { name: 'release-long', run: nodeTest('tests/release') },
+  { name: 'docs-long', run: nodeTest('tests/docs', { selects: isForSoak }) },
   { name: 'process-long', run: nodeTest('tests/process', { selects: isForSoak, env: NO_EXTRA_CAS }) },
 ]
 
