@@ -53,6 +53,9 @@ interface Live {
 /** The longest that back-pressure delays a batch while the disk makes progress. A longer wait could make the member count as stalled. */
 const MAX_WAIT_MS = 500
 
+const batchFailure = (cause: unknown): BalsaError =>
+  new BalsaError('STATE_MACHINE_FAILED', `a write batch failed: ${messageOf(cause)}`, { cause })
+
 export class Engine extends ReadThrough implements Backend {
   readonly persistent = true
   /** Resolves when a read or write has failed: CORRUPT, IO_ERROR or DISK_FULL. Every call throws that error afterwards. */
@@ -167,11 +170,24 @@ export class Engine extends ReadThrough implements Backend {
       this.#afterBatch(reached?.() ?? appliedIndex, bytesBefore)
       return result
     } catch (error) {
-      this.#failure ??= new BalsaError('STATE_MACHINE_FAILED', `a write batch failed: ${messageOf(error)}`, { cause: error })
+      this.#failure ??= batchFailure(error)
       this.#context.notify()
       throw error
     } finally {
       this.#isWriting = false
+    }
+  }
+
+  deferWrites(run: (batch: WriteBatch) => void): void {
+    invariant(this.#isWriting, 'writes are deferred inside a batch')
+    this.#live.state.tables.deferred = (batch) => {
+      try {
+        run(batch)
+      } catch (error) {
+        // The tables now hold a part of a batch, so they must not become durable.
+        this.#fail(batchFailure(error))
+        throw error
+      }
     }
   }
 

@@ -58,8 +58,10 @@ export class State {
 
   cut(): Cut {
     const { tables, appliedIndex } = this
+    // Freeze first: that makes the deferred writes, which change the size and may append values.
+    const roots = tables.freeze()
     const time = this.openBatchTime ?? this.segments.tick()
-    return { appliedIndex, usedBytes: tables.usedBytes, roots: tables.freeze(), changes: tables.takeChanges(), time }
+    return { appliedIndex, usedBytes: tables.usedBytes, roots, changes: tables.takeChanges(), time }
   }
 
   /** Appends the changed nodes of a frozen version. Versions must be written one at a time, in order. `check` cancels by throwing. */

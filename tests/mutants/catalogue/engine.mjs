@@ -84,4 +84,22 @@ export const engine = [
     patches: [['engine/maintenance/reclaimer', 'if (!mustShrink)', 'if (true)']],
     tests: test('space'),
   },
+  {
+    key: 'T14',
+    title: 'the tables are frozen without the deferred sessions and counters',
+    patches: [['engine/tree/tables', 'this.#writeDeferred();\n        this.owner = {};', 'this.owner = {};']],
+    swarm: ['disk', 'sessions', 'snapshots'],
+  },
+  {
+    key: 'T14b',
+    title: 'a checkpoint keeps the results that were acknowledged since the previous one',
+    patches: [['kv/machine/session-changes', 'dropped.push(sequence);', '']],
+    swarm: ['sessions', 'disk', 'snapshots'],
+  },
+  {
+    key: 'T15',
+    title: 'a read does not see deferred writes',
+    patches: [['engine/tree/tables', 'if (isDeferrable(table))', 'if (false)']],
+    tests: test('engine'),
+  },
 ]

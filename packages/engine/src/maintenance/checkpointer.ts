@@ -86,7 +86,12 @@ export class Checkpointer {
   #cut(): void {
     if (this.#cutChange === this.#lastChange) return
     this.#cutChange = this.#lastChange
-    this.#cuts.push({ ...this.#state.cut(), change: this.#lastChange })
+    try {
+      this.#cuts.push({ ...this.#state.cut(), change: this.#lastChange })
+    } catch (error) {
+      // A deferred write has failed. Do not throw, because the caller may be a timer.
+      this.#state.context.fail(error)
+    }
   }
 
   /** Dequeues the frozen versions that may become durable. Returns the newest, merged with the changes of the older ones. */
@@ -125,6 +130,7 @@ export class Checkpointer {
   /** Writes a final checkpoint of the newest version that may become durable. Call it after `stop`. */
   async writeLast(): Promise<void> {
     this.#cut()
+    this.#hooks.check()
     const cut = this.#takeAllowed()
     if (cut !== null) await this.#write(cut)
   }

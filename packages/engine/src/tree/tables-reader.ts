@@ -34,9 +34,14 @@ export class TablesReader implements TableReader {
     this.roots = [...roots]
   }
 
+  /** Every read starts here. Returns null if the table is empty. */
+  protected rootOf(table: Table): Link | null {
+    return this.roots[TABLE_INDEX[table]] ?? null
+  }
+
   /** The leaf that the key belongs in; null if the table is empty. */
   leafOf(table: Table, key: ByteString): Link | null {
-    let link = this.roots[TABLE_INDEX[table]] ?? null
+    let link = this.rootOf(table)
     while (link !== null && link.height > 0) {
       const branch = this.nodes.branch(link)
       link = branch.children[childIndex(branch, key)] as Link
@@ -81,19 +86,19 @@ export class TablesReader implements TableReader {
         if (!page.add({ key, value: this.#value(leaf, at) }) || range.isTimeUp?.() === true) visitor.left = 0
       },
     }
-    this.#walk(this.roots[TABLE_INDEX[table]] ?? null, range.from, range.to, visitor)
+    this.#walk(this.rootOf(table), range.from, range.to, visitor)
     return page.entries
   }
 
   keys(table: Table, { from, to, reverse = false }: TableRange, limit: number): readonly ByteString[] {
     const keys: ByteString[] = []
-    this.#walk(this.roots[TABLE_INDEX[table]] ?? null, from, to, { reverse, left: limit, visit: (key) => void keys.push(key) })
+    this.#walk(this.rootOf(table), from, to, { reverse, left: limit, visit: (key) => void keys.push(key) })
     return keys
   }
 
   /** Counts the whole range in two tree descents, because each link stores the size of its subtree. */
   countSome(table: Table, { from, to }: TableRange): CountedKeys {
-    const root = this.roots[TABLE_INDEX[table]] ?? null
+    const root = this.rootOf(table)
     return { keys: root === null ? 0 : Math.max(0, this.#rank(root, to) - this.#rank(root, from)), rest: null }
   }
 

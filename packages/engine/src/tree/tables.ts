@@ -1,5 +1,5 @@
-import { type ByteString, demandEntry, perTable, type Table } from '@balsa/kv'
-import type { SharingBatch } from '@balsa/kv/internal'
+import { type ByteString, demandEntry, perTable, type Table, type WriteBatch } from '@balsa/kv'
+import { isDeferrable, type SharingBatch } from '@balsa/kv/internal'
 import { invariant } from '@balsa/raft'
 import { copy } from '../files/pointer.js'
 import {
@@ -17,7 +17,7 @@ import {
   valueLength,
 } from './cell.js'
 import { Changes } from './changes.js'
-import type { Roots } from './node.js'
+import type { Link, Roots } from './node.js'
 import type { NodeStore } from './node-store.js'
 import { TABLE_INDEX, TablesReader } from './tables-reader.js'
 import { TreeEditor, type Version } from './tree-editor.js'
@@ -26,13 +26,20 @@ import { TreeEditor, type Version } from './tree-editor.js'
 const OTHER_INLINE_FACTOR = 8
 const MAX_SCRATCH_BYTES = 2 * 1024 * 1024
 
-/** A version of the tables that can be changed. */
+/**
+ * A version of the tables that can be changed.
+ *
+ * Safety: its content leaves it only through `rootOf` (a read) and `freeze` (a checkpoint, snapshot or open batch). Both make the deferred
+ * writes first, so nothing sees a batch without them.
+ */
 export class Tables extends TablesReader implements SharingBatch, Version {
   owner: object = {}
   changes: Changes = new Changes()
   /** Bytes of all leaves and values. */
   usedBytes: number
   readonly editors: Readonly<Record<Table, TreeEditor>> = perTable((table) => new TreeEditor(this, TABLE_INDEX[table]))
+  /** The writes that the latest batches still lack; see `Backend.deferWrites`. */
+  deferred: ((batch: WriteBatch) => void) | null = null
   #scratch = new Uint8Array(0)
   #scratchView = this.#scratch
 
@@ -43,8 +50,20 @@ export class Tables extends TablesReader implements SharingBatch, Version {
 
   /** Returns the roots of the present content, which no later change will touch. */
   freeze(): Roots {
+    this.#writeDeferred()
     this.owner = {}
     return [...this.roots]
+  }
+
+  protected override rootOf(table: Table): Link | null {
+    if (isDeferrable(table)) this.#writeDeferred()
+    return super.rootOf(table)
+  }
+
+  #writeDeferred(): void {
+    const { deferred } = this
+    this.deferred = null
+    deferred?.(this)
   }
 
   takeChanges(): Changes {

@@ -193,6 +193,14 @@ describe('locking out older releases', () => {
     }
   })
 
+  it('older releases are locked out at once when deferred writes raise the cluster version', async () => {
+    const disk = await oldDisk(third.bytes)
+    const backend = await start(disk)
+    backend.write(7, () => backend.deferWrites((batch) => batch.put('meta', 'machine', Uint8Array.of(4))))
+    await backend.close({ flush: false })
+    expect(await seenByOlderRelease(disk)).toBe('NEWER_VERSION')
+  })
+
   it("older releases are locked out before a state transfer in the engine's format is received", async () => {
     const disk = await oldDisk(first.bytes)
     const shared = await (await start(await oldDisk(third.bytes))).transfer.share()

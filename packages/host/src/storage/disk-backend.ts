@@ -90,6 +90,10 @@ export class DiskBackend extends ReadThrough implements Backend {
     return result
   }
 
+  deferWrites(run: (batch: WriteBatch) => void): void {
+    this.#engine.deferWrites(run)
+  }
+
   begin(appliedIndex: number): OpenBatch {
     return this.#engine.begin(appliedIndex)
   }

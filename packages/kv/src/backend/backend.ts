@@ -13,6 +13,8 @@
  *   STATE_MACHINE_FAILED (fatal). The state machine validates before it writes, so a throw means a bug or a failed disk.
  * - **An open batch** (`begin`) can span event-loop iterations. Until it commits, only its owner sees it: reads, snapshots, flushes and
  *   transfers use the previous state. It becomes visible and durable atomically, and leaves no trace if it never commits.
+ * - **Deferred writes** (`deferWrites`) are part of their batch. No read, snapshot, open batch, transfer or durable state shows the batch
+ *   without them.
  * - **Durability lags.** Batches need not wait for the disk, but become durable in order. `durableIndex` is the applied index that would
  *   survive a power loss, so the log must not be compacted past it. `flush` brings it up to date.
  * - **Snapshots** show one point in time while batches continue. They must be closed, because an open one may pin disk space.
@@ -39,6 +41,9 @@ export const TABLES = [
   'meta',
 ] as const
 export type Table = (typeof TABLES)[number]
+
+/** Whether deferred writes may change the table; see {@link Backend.deferWrites}. */
+export const isDeferrable = (table: Table): boolean => table === 'sessions' || table === 'answers' || table === 'meta'
 
 export function perTable<Value>(make: (table: Table) => Value): Readonly<Record<Table, Value>> {
   return Object.fromEntries(TABLES.map((table) => [table, make(table)])) as Record<Table, Value>
@@ -182,6 +187,15 @@ export interface Backend extends TableReader, BackendDisk {
    * that may stop before `appliedIndex` passes `reached`, which is called after `run` and returns the last log index applied.
    */
   write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result
+  /**
+   * Adds writes to the running batch without making them yet, for records that nearly every batch changes. Call it inside `write`. The
+   * backend calls `run` once, at the latest before it reads `sessions`, `answers` or `meta`, or freezes the tables for any purpose. `run`
+   * writes only to those three tables, and if it throws, the backend fails.
+   *
+   * A later call replaces a `run` that has not been called, so each must write all that is still missing. A replacement or an adopted state
+   * discards it. If this method is absent, the caller writes in the batch itself.
+   */
+  deferWrites?(run: (batch: WriteBatch) => void): void
   /** Begins a batch that spans event-loop iterations. No other batch or replacement may commit before it does. */
   begin(appliedIndex: number): OpenBatch
   /**

@@ -10,6 +10,7 @@ import {
 import { countOf } from '../backend/all-of.js'
 import { type ByteString, bytesEqual } from '../backend/byte-string.js'
 import { assert, assertCode, assertEntries, entriesOf, show, textOf, value } from './backend-assertions.js'
+import { deferring } from './deferred-writes.js'
 
 /** One requirement as a check that rejects on failure. It needs no test framework. */
 export interface BackendConformanceCase {
@@ -577,6 +578,7 @@ export function backendConformance(
     ...writing,
     ...openBatches,
     ...snapshots,
+    ...deferring,
     ...(capabilities.canReopen ? reopening : {}),
     ...(capabilities.canLosePower ? losingPower : {}),
     ...(capabilities.canTransfer ? transferring : {}),

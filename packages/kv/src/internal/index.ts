@@ -1,4 +1,5 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
+export { isDeferrable } from '../backend/backend.js'
 export { SHARED_HEAD_BYTES, type SharingBatch } from '../backend/sharing-batch.js'
 export { addsData } from '../model/adds-data.js'
 export { newerVersion } from '../model/cluster-version.js'

@@ -29,6 +29,7 @@ import type {
 import { LEASE_KEYS_ENDED_PER_COMMAND } from '../model/limits.js'
 import { loadMachine, type MachineState, saveMachine, saveSessions } from './machine-tables.js'
 import type { RaisedAlarm } from '../model/alarms.js'
+import { type Counters, writeCounters } from '../mvcc/counters.js'
 import { pageOfLeases } from '../mvcc/lease-pages.js'
 import { hasKeyLeases, keysOfLease } from '../mvcc/leases.js'
 import { MvccStore, type StoreWrites } from '../mvcc/mvcc-store.js'
@@ -62,6 +63,8 @@ export type { KvStateMachineOptions, LongCommands }
 /** The minimum time slice of a long command, because all other writes wait for it. */
 const LONG_COMMAND_SLICE_MS = 4
 const LONG_COMMAND_KEYS = 1024
+/** Sessions are written at once above this many changed rows, because a checkpoint or snapshot writes the deferred ones in one step. */
+const MAX_DEFERRED_ROWS = 1024
 
 /**
  * The session counts and cluster time from before a long command. The command changes the live values as it runs, so readers get this copy
@@ -273,7 +276,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
         batch.answer(this.#applyOne(writes, batch.next))
     }
     const reached = (): number => this.#appliedIndex
-    this.#store.batch(batch.lastIndex, run, (tables) => this.#save(tables), reached)
+    this.#store.batch(batch.lastIndex, run, (tables) => this.#saveOrDefer(tables), reached)
     this.guard.saved()
     this.watches.applied()
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
@@ -330,7 +333,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       if (pausing !== null) await pausing
     }
     this.#finish(entry, next.value, writes)
-    commit((tables) => this.#save(tables, writes.cluster.version))
+    this.guard.save(batch)
+    commit((tables, counters) => this.#saveRecords(tables, counters))
     this.#held = null
     this.guard.saved()
     // A long command records no keys. It may also end a lease of which it deletes only a part, which hides the other keys.
@@ -440,10 +444,19 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.guard.load(this.#backend)
   }
 
-  #save(batch: WriteBatch, clusterVersion = this.clusterVersion): void {
+  /** Ends a short batch. The records change with every batch, so the backend writes them only when it needs them, if it can. */
+  #saveOrDefer(batch: WriteBatch): void {
     this.guard.save(batch)
+    if (this.#backend.deferWrites === undefined || this.#sessions.changedRows > MAX_DEFERRED_ROWS) this.#saveRecords(batch)
+    else this.#backend.deferWrites((tables) => this.#saveRecords(tables))
+  }
+
+  /** Writes the records that the machine also holds in memory: the counters, the sessions and its own. */
+  #saveRecords(batch: WriteBatch, counters: Readonly<Counters> = this.#store.counters): void {
+    writeCounters(batch, counters)
     this.#saveSessions(batch)
     if (!this.#backend.persistent) return
+    const clusterVersion = counters.cluster.version
     saveMachine(batch, { clusterVersion, appliedIndex: this.#appliedIndex, stateHash: this.#stateHash, sessions: this.#sessions })
   }
 

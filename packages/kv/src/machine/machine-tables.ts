@@ -6,7 +6,8 @@
  *     answers    u64be id | u64be sequence    result (model/result.ts)
  *     meta       'machine'                    u8 format | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs
  *
- * They are written in the batch that changes them, so they always match the keys. A memory backend omits them.
+ * They are written in the batch that changes them, or as its deferred writes (`Backend.deferWrites`), so no reader or checkpoint finds that
+ * they do not match the keys. A memory backend omits them.
  */
 import { BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { allOf } from '../backend/all-of.js'
@@ -39,15 +40,12 @@ type Target = Pick<WriteBatch, 'put'> | BackendReplacement
 
 /** Writes the sessions and results that have changed since the last call. */
 export function saveSessions(batch: WriteBatch, sessions: SessionTable): void {
-  const changes = sessions.takeChanges()
-  for (const [id, session] of changes.sessions) {
-    if (session === null) batch.delete('sessions', u64Key(id))
+  for (const [id, { session, dropped, added }] of sessions.takeChanges().byId) {
+    const key = u64Key(id)
+    if (session === null) batch.delete('sessions', key)
     else putSession(batch, session)
-  }
-  for (const { id, sequence, result } of changes.answers) {
-    const key = u64Key(id) + u64Key(sequence)
-    if (result === null) batch.delete('answers', key)
-    else putAnswer(batch, key, result)
+    for (const sequence of dropped) batch.delete('answers', key + u64Key(sequence))
+    for (const [sequence, result] of added) putAnswer(batch, key + u64Key(sequence), result)
   }
 }
 

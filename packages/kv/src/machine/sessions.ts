@@ -4,6 +4,7 @@ import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN
 import { type CommandResult, type RefusalCode, responseBytesOf } from '../model/result.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import { StateHash } from '../model/state-hash.js'
+import { SessionChanges } from './session-changes.js'
 
 /**
  * The session table deduplicates writes (thesis, section 6.3): a retry gets the recorded result instead of being applied again. It is
@@ -31,13 +32,6 @@ export interface PlacedSession extends SessionState {
 interface OwnedSession extends PlacedSession {
   /** Identifies the session table that may modify this object in place. Any other must copy it first, as in `OrderedMap`. */
   readonly owner: object
-}
-
-export interface SessionChanges {
-  /** Null for a session that has ended. */
-  readonly sessions: ReadonlyMap<number, PlacedSession | null>
-  /** The results that were recorded or dropped (null), in the order of those changes. */
-  readonly answers: readonly { readonly id: number; readonly sequence: number; readonly result: CommandResult | null }[]
 }
 
 export interface SessionLimits {
@@ -85,8 +79,7 @@ export class SessionTable {
   #results = 0
   #responseBytes = 0
   #place = 0
-  #changedSessions = new Map<number, PlacedSession | null>()
-  #changedAnswers: SessionChanges['answers'][number][] = []
+  #changes = new SessionChanges<PlacedSession>()
   #timeMs = 0
   #sweptMs = 0
 
@@ -160,8 +153,8 @@ export class SessionTable {
     let ended = 0
     for (const session of this.#sessions.values()) {
       if (!isExpired(session, this.#timeMs)) continue
-      for (const sequence of session.results.keys()) {
-        this.#changedAnswers.push({ id: session.id, sequence, result: null })
+      for (const [sequence, result] of session.results) {
+        this.#changes.dropResult(session.id, sequence, responseBytesOf(result))
         ended += 1
         if (ended % stepEntries === 0) yield
       }
@@ -276,8 +269,9 @@ export class SessionTable {
     invariant(!session.results.has(stamp.sequence), "a session's write is applied once")
     session.results.set(stamp.sequence, result)
     this.#results += 1
-    this.#responseBytes += responseBytesOf(result)
-    this.#changedAnswers.push({ id: session.id, sequence: stamp.sequence, result })
+    const responseBytes = responseBytesOf(result)
+    this.#responseBytes += responseBytes
+    this.#changes.addResult(session.id, stamp.sequence, result, responseBytes)
   }
 
   cut(): SessionsCut {
@@ -307,18 +301,22 @@ export class SessionTable {
     const owned = { ...session, user }
     this.#sessions.set(id, owned)
     if (this.#newest === session) this.#newest = owned
-    this.#changedSessions.set(id, owned)
+    this.#changes.setSession(id, owned)
   }
 
   byId(): readonly PlacedSession[] {
     return [...this.#sessions.values()].sort((a, b) => a.id - b.id)
   }
 
-  /** Returns and clears the changes to persist. Call it after every batch. The returned sessions are live objects. */
-  takeChanges(): SessionChanges {
-    const changes = { sessions: this.#changedSessions, answers: this.#changedAnswers }
-    this.#changedSessions = new Map()
-    this.#changedAnswers = []
+  /** The work of persisting what `takeChanges` would return now; see {@link SessionChanges.rows}. */
+  get changedRows(): number {
+    return this.#changes.rows
+  }
+
+  /** Returns and clears the changes to persist. The returned sessions are live objects. */
+  takeChanges(): SessionChanges<PlacedSession> {
+    const changes = this.#changes
+    this.#changes = new SessionChanges()
     return changes
   }
 
@@ -339,7 +337,7 @@ export class SessionTable {
 
   #touch(session: OwnedSession): void {
     session.lastActiveMs = this.#timeMs
-    this.#changedSessions.set(session.id, session)
+    this.#changes.setSession(session.id, session)
   }
 
   #stillAlive(session: OwnedSession): OwnedSession | null {
@@ -351,7 +349,7 @@ export class SessionTable {
   #add(session: OwnedSession): void {
     this.#place += 1
     session.place = this.#place
-    this.#changedSessions.set(session.id, session)
+    this.#changes.setSession(session.id, session)
     this.#sessions.set(session.id, session)
     this.#byName?.set(nameOf(session), session.id)
     this.#count(session.user, 1)
@@ -359,14 +357,14 @@ export class SessionTable {
   }
 
   #remove(session: OwnedSession): void {
-    for (const sequence of session.results.keys()) this.#changedAnswers.push({ id: session.id, sequence, result: null })
+    for (const [sequence, result] of session.results) this.#changes.dropResult(session.id, sequence, responseBytesOf(result))
     this.#drop(session)
   }
 
-  /** Removes a session from memory. The caller must record the removal of its results in `#changedAnswers`. */
+  /** Removes a session from memory. The caller must record the removal of its results in `#changes`. */
   #drop(session: OwnedSession): void {
     this.#sessions.delete(session.id)
-    this.#changedSessions.set(session.id, null)
+    this.#changes.setSession(session.id, null)
     if (this.#byName?.get(nameOf(session)) === session.id) this.#byName.delete(nameOf(session))
     this.#count(session.user, -1)
     this.#results -= session.results.size
@@ -391,7 +389,8 @@ export class SessionTable {
     const result = session.results.get(sequence)
     if (result === undefined) return
     session.results.delete(sequence)
-    this.#responseBytes -= responseBytesOf(result)
-    this.#changedAnswers.push({ id: session.id, sequence, result: null })
+    const responseBytes = responseBytesOf(result)
+    this.#responseBytes -= responseBytes
+    this.#changes.dropResult(session.id, sequence, responseBytes)
   }
 }

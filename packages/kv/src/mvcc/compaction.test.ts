@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { countOf } from '../backend/all-of.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { TABLES } from '../backend/backend.js'
+import { writeCounters } from './counters.js'
 import { type Command, encodeCommand, type KeyWriteCommand, type ModelCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'
@@ -156,7 +157,7 @@ describe('a sweep', () => {
           writes.prepare(index)
           writes.execute(command, index, index)
         }
-        side.store.batch(index, run, () => undefined)
+        side.store.batch(index, run, writeCounters)
         revision = side.store.revision
         compacted = side.store.compactedRevision
       }

@@ -26,7 +26,7 @@ import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js
 import { ADDING } from '../model/adds-data.js'
 import { type AlarmKind, alarmsWith, saysFull } from '../model/alarms.js'
 import { isOverrun, keepUp, sweep } from './compaction.js'
-import { type Counters, readCounters, writeCounters } from './counters.js'
+import { type Counters, readCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import { HistoryEnd } from './history.js'
@@ -61,6 +61,9 @@ const written = ({ record, valueBytes, previous }: Written): CommandResult => ({
   previous: metadataOf(previous),
   valueBytes,
 })
+
+/** Adds the caller's own writes to a batch. They must include the counters, which the store only changes in memory. */
+type FinishBatch = (batch: WriteBatch, counters: Readonly<Counters>) => void
 
 /**
  * Keys, values, revisions and leases on top of a backend's tables. A command that changes keys takes one revision; a no-op, a failed
@@ -135,13 +138,12 @@ export class MvccStore {
     return revisionRefusal(this.#counters, revision)
   }
 
-  /** Runs commands in one backend batch; see `Backend.write` for `index` and `reached`. `finish` adds the caller's own writes. */
-  batch<Result>(index: number, run: (writes: StoreWrites) => Result, finish: (batch: WriteBatch) => void, reached?: () => number): Result {
+  /** Runs commands in one backend batch; see `Backend.write` for `index` and `reached`. */
+  batch<Result>(index: number, run: (writes: StoreWrites) => Result, finish: FinishBatch, reached?: () => number): Result {
     const write = (batch: WriteBatch): Result => {
       const result = run(new StoreWrites(batch, this.#counters, this.#history, this.#leases, this.#maxHistoryRevisions, this.#journal))
       this.#history.flush(batch)
-      writeCounters(batch, this.#counters)
-      finish(batch)
+      finish(batch, this.#counters)
       return result
     }
     return this.backend.write(index, write, reached)
@@ -161,8 +163,7 @@ export class MvccStore {
       writes: new StoreWrites(batch, counters, this.#history, this.#leases, this.#maxHistoryRevisions, changed),
       commit: (finish) => {
         this.#history.flush(batch)
-        writeCounters(batch, counters)
-        finish(batch)
+        finish(batch, counters)
         batch.commit()
         Object.assign(this.#counters, counters)
         // Invalidate the earliest lease deadline, which readers may have cached from the state before the commit.
@@ -178,8 +179,7 @@ export interface OpenWrites {
   readonly writes: StoreWrites
   /** The key range changed so far. */
   readonly changed: ChangedKeys
-  /** `finish` adds the caller's own writes to the batch. */
-  readonly commit: (finish: (batch: WriteBatch) => void) => void
+  readonly commit: (finish: FinishBatch) => void
 }
 
 /** Executes commands inside one batch. */
