@@ -93,6 +93,12 @@ export class PendingEffects {
       changes: this.#changes.length === 0 ? none.changes : this.#changes,
       events: this.#events.length === 0 ? none.events : this.#events,
     }
+    this.#clear()
+    return effects
+  }
+
+  /** Replaces the lists that `take` has handed out, and keeps the empty ones. */
+  #clear(): void {
     this.#restore = null
     if (this.#messages.length > 0) this.#messages = []
     if (this.#loads.length > 0) this.#loads = []
@@ -103,6 +109,5 @@ export class PendingEffects {
     if (this.#transfers.length > 0) this.#transfers = []
     if (this.#changes.length > 0) this.#changes = []
     if (this.#events.length > 0) this.#events = []
-    return effects
   }
 }

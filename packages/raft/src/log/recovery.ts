@@ -239,19 +239,7 @@ class Recovery {
     if (info?.number === segment) throw new BalsaError('CORRUPT', `a second head in batch ${batch} in ${where}`)
     const before = this.#state
     const isContinued = before !== null && head.origin === HeadOrigin.continued
-    if (isContinued) {
-      const agrees =
-        head.lastIndex === before.lastIndex &&
-        (before.lastTerm === null || head.lastTerm === before.lastTerm) &&
-        head.hardState.term === before.hardState.term &&
-        head.hardState.votedFor === before.hardState.votedFor
-      if (!agrees) {
-        throw new BalsaError(
-          'CORRUPT',
-          `the head says that the log ends at ${head.lastIndex} of term ${head.lastTerm}, the segments before end at ${before.lastIndex} of term ${before.lastTerm}; in ${where}`,
-        )
-      }
-    }
+    if (isContinued) requireContinuation(before, head, where)
     const isCovered = this.#options.startsAnywhere === true || head.lastIndex <= (this.#options.snapshot?.index ?? 0)
     if (!isContinued || (this.#missing !== null && isCovered)) {
       if (before !== null) this.#applyHardState(head.hardState, where)
@@ -339,4 +327,19 @@ export function checkIdentity(expected: Identity, found: Identity, path: string)
     `${path} belongs to member ${formatId(found.memberId)} of cluster ${formatId(found.clusterId)}, this is member ${formatId(expected.memberId)} of cluster ${formatId(expected.clusterId)}`,
     { hint: 'Use the data directory of this member, or an empty one for a new member.' },
   )
+}
+
+/** Throws CORRUPT unless a segment's head describes the state in which the segments before it end. */
+function requireContinuation(before: LogState, head: LogHead, where: string): void {
+  const agrees =
+    head.lastIndex === before.lastIndex &&
+    (before.lastTerm === null || head.lastTerm === before.lastTerm) &&
+    head.hardState.term === before.hardState.term &&
+    head.hardState.votedFor === before.hardState.votedFor
+  if (!agrees) {
+    throw new BalsaError(
+      'CORRUPT',
+      `the head says that the log ends at ${head.lastIndex} of term ${head.lastTerm}, the segments before end at ${before.lastIndex} of term ${before.lastTerm}; in ${where}`,
+    )
+  }
 }

@@ -320,19 +320,12 @@ export class SegmentWriter {
     const salt = this.#options.incarnation >>> 0
     const firstBatch = redo?.batch ?? this.#nextBatch
     const firstSequence = redo?.sequence ?? this.#nextSequence
-    const encoder = new BatchEncoder(crc32, SECTOR_BYTES)
-    encoder.begin(firstSequence)
-    encoder.addHead(head)
-    const batch = encoder.finish({ segment, salt, number: firstBatch, offset: FIRST_BATCH_OFFSET })
-    const end = FIRST_BATCH_OFFSET + batch.length
-    const second = { segment, salt, number: firstBatch + 1, offset: end, firstSequence: encoder.nextSequence }
-    const again = redo === null ? null : encodeRedo(crc32, redo, second)
-    const needed = end + (again?.bytes.length ?? alignToSector(bytes)) + SECTOR_BYTES
+    const start = encodeSegmentStart(crc32, head, redo, { segment, salt, firstBatch, firstSequence })
+    const needed = start.end + (redo === null ? alignToSector(bytes) : 0) + SECTOR_BYTES
     invariant(needed <= MAX_SEGMENT_BYTES, 'a record fits into a segment', { bytes })
     const { handle, path, capacity } = await (redo === null ? spares.take(needed) : spares.takeForRecovery(needed))
     handle.write(0, encodeSegmentHeader({ identity, segment, salt, firstBatch, firstSequence, capacity }, crc32))
-    handle.write(FIRST_BATCH_OFFSET, batch)
-    if (again !== null) handle.write(end, again.bytes)
+    for (const batch of start.batches) handle.write(batch.offset, batch.bytes)
     await syncOrFail(handle)
     await handle.close()
     const info = { number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0, hasSafeName: this.#hasSafeNames }
@@ -342,13 +335,13 @@ export class SegmentWriter {
     this.#segments.push(info)
     this.#tail = { lastIndex: head.lastIndex, lastTerm: head.lastTerm, timeMs: head.timeMs, hardState: head.hardState }
     if (head.origin === HeadOrigin.installed) this.positions.clear()
-    this.#nextBatch = firstBatch + (again === null ? 1 : 2)
-    this.#nextSequence = again?.nextSequence ?? encoder.nextSequence
-    for (const { record, offset } of again?.places ?? []) this.#count(record, segment, offset)
+    this.#nextBatch = firstBatch + start.batches.length
+    this.#nextSequence = start.nextSequence
+    for (const { record, offset } of start.places) this.#count(record, segment, offset)
     this.#encoder.begin(this.#nextSequence)
     this.#recordDurable()
     // Reopen the file, so that errors report its new name.
-    this.#active = { info, handle: await fileSystem.open(this.#path(info), 'readwrite'), offset: end + (again?.bytes.length ?? 0) }
+    this.#active = { info, handle: await fileSystem.open(this.#path(info), 'readwrite'), offset: start.end }
   }
 
   /** Writes a `closed` marker, which tells recovery that a successor exists. Call it only after the next segment is durable. */
@@ -395,6 +388,33 @@ export class SegmentWriter {
     this.#active = null
     await active.handle.close()
   }
+}
+
+/** The batches with which a segment is created. */
+interface SegmentStart {
+  readonly batches: readonly { readonly offset: number; readonly bytes: Uint8Array }[]
+  /** The file offset after the last batch. */
+  readonly end: number
+  readonly nextSequence: number
+  readonly places: EncodedRedo['places']
+}
+
+/** Encodes a batch with the head record, followed by the rewritten batch `redo` if there is one. */
+function encodeSegmentStart(
+  crc32: Crc32,
+  head: LogHead,
+  redo: Redo | null,
+  { segment, salt, firstBatch, firstSequence }: Readonly<Record<'segment' | 'salt' | 'firstBatch' | 'firstSequence', number>>,
+): SegmentStart {
+  const encoder = new BatchEncoder(crc32, SECTOR_BYTES)
+  encoder.begin(firstSequence)
+  encoder.addHead(head)
+  const first = { offset: FIRST_BATCH_OFFSET, bytes: encoder.finish({ segment, salt, number: firstBatch, offset: FIRST_BATCH_OFFSET }) }
+  const offset = first.offset + first.bytes.length
+  if (redo === null) return { batches: [first], end: offset, nextSequence: encoder.nextSequence, places: [] }
+  const second = { segment, salt, number: firstBatch + 1, offset, firstSequence: encoder.nextSequence }
+  const { bytes, nextSequence, places } = encodeRedo(crc32, redo, second)
+  return { batches: [first, { offset, bytes }], end: offset + bytes.length, nextSequence, places }
 }
 
 interface EncodedRedo {

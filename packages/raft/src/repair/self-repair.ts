@@ -32,7 +32,7 @@ import { drawNonce } from '../replica/state-messages.js'
 import { type DamagedBatch, nextPatch, patchBatch } from './patch.js'
 import { loadPositions } from './peer-positions.js'
 import { type RebuildOptions, rebuildState, resetLog } from './rebuild.js'
-import { salvageMembership } from './salvage.js'
+import { type SalvagedMembership, salvageMembership } from './salvage.js'
 import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
 import { trimLog } from './trim.js'
@@ -64,6 +64,9 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly createTransport: ((identity: StoredIdentity, peers: IncarnationTable) => Transport) | null
   onEvent(event: RepairEvent): void
 }
+
+/** Tries one method that needs no peer. Resolves to true if it has repaired the damage. */
+type LocalRepair = () => Promise<boolean | undefined>
 
 const ROUND_MS = 250
 const REMINDER_ROUNDS = 40
@@ -194,37 +197,20 @@ export class SelfRepair {
     // This reads every segment header, so a segment in a newer format aborts the repair before anything is changed.
     const membership = await salvageMembership(files)
     const { createTransport } = options
-    const hasPeers = membership.newest === null ? options.expectsPeers === true : membership.newest.members.length !== 1
+    const hasPeers = this.#hasPeers(membership)
     const isAlone = createTransport === null || (!hasPeers && !peers.hasOthersThan([]))
-    if (this.#recent.length >= MAX_REPAIRS) {
-      const hint = isAlone ? `${this.#fallbackHint} ${DISK_HINT}` : 'Check the disk, then run balsactl member replace.'
-      throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, hint)
-    }
+    this.#refuseIfRecurring(damage, isAlone)
     const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
     const batch = isLost ? null : await nextPatch(files)
-    const mayRebuild = isAlone || this.#recent.filter(({ method }) => method === 'rebuild').length < 2
-    const trim = (state: DurableState | null): Promise<boolean> => trimLog(files, state, options)
-    // The methods that need no peer, in order, each with its condition. Only the last one loses anything.
-    const methods: [RepairMethod, boolean, () => Promise<boolean | undefined>][] = [
-      ['patch', true, async () => batch !== null && patchBatch(files, batch, [])],
-      ['rebuild', mayRebuild, () => rebuildState(files, options)],
-      ['trim', !hasPeers, async () => (await options.withState?.(trim).catch(nullIfDamaged)) ?? trim(null)],
-      ['reopen', !hasPeers, () => this.#isIntactAtRest(files)],
-      ['rewind', !hasPeers, async () => options.rewindState?.()],
-      ['compact', !hasPeers, async () => options.dropDamagedHistory?.()],
-    ]
-    for (const [method, applies, run] of methods) {
-      if (isLost || !applies || (await this.#withSpace(run)) !== true) continue
+    for (const [method, run] of isLost ? [] : this.#localMethods(files, batch, hasPeers, isAlone)) {
+      if ((await this.#withSpace(run)) !== true) continue
       if (method !== 'reopen' || (isAlone && mayReopen)) return method
       // The files are intact, so no later method may change them.
       break
     }
     if (isAlone) throw unrepairable(damage, 'there is no other member', this.#fallbackHint)
     const log = isLost ? null : await findIntactLog(files)
-    const transport = createTransport(identity, peers)
-    const ownVersion = options.maxClusterVersion ?? PEER_PROTOCOL.max
-    transport.setVersions?.({ min: PEER_PROTOCOL.min, max: ownVersion })
-    const session = new RepairSession(files, transport, { ...options, membership, ownVersion, position: log?.position ?? null })
+    const session = this.#createSession(files, createTransport(identity, peers), membership, log)
     try {
       await session.start()
       const method = await this.#fromPeers(files, session, batch, log)
@@ -236,6 +222,40 @@ export class SelfRepair {
       await session.close()
     }
     throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
+  }
+
+  #hasPeers({ newest }: SalvagedMembership): boolean {
+    return newest === null ? this.#options.expectsPeers === true : newest.members.length !== 1
+  }
+
+  #refuseIfRecurring(damage: BalsaError, isAlone: boolean): void {
+    if (this.#recent.length >= MAX_REPAIRS) {
+      const hint = isAlone ? `${this.#fallbackHint} ${DISK_HINT}` : 'Check the disk, then run balsactl member replace.'
+      throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, hint)
+    }
+  }
+
+  /** Returns the methods that need no peer and apply to this member, in order. Only the last one loses anything. */
+  #localMethods(files: MemberFiles, batch: DamagedBatch | null, hasPeers: boolean, isAlone: boolean): [RepairMethod, LocalRepair][] {
+    const options = this.#options
+    const mayRebuild = isAlone || this.#recent.filter(({ method }) => method === 'rebuild').length < 2
+    const trim = (state: DurableState | null): Promise<boolean> => trimLog(files, state, options)
+    const methods: [RepairMethod, boolean, LocalRepair][] = [
+      ['patch', true, async () => batch !== null && patchBatch(files, batch, [])],
+      ['rebuild', mayRebuild, () => rebuildState(files, options)],
+      ['trim', !hasPeers, async () => (await options.withState?.(trim).catch(nullIfDamaged)) ?? trim(null)],
+      ['reopen', !hasPeers, () => this.#isIntactAtRest(files)],
+      ['rewind', !hasPeers, async () => options.rewindState?.()],
+      ['compact', !hasPeers, async () => options.dropDamagedHistory?.()],
+    ]
+    return methods.filter(([, applies]) => applies).map(([method, , run]) => [method, run])
+  }
+
+  #createSession(files: MemberFiles, transport: Transport, membership: SalvagedMembership, log: IntactLog | null): RepairSession {
+    const options = this.#options
+    const ownVersion = options.maxClusterVersion ?? PEER_PROTOCOL.max
+    transport.setVersions?.({ min: PEER_PROTOCOL.min, max: ownVersion })
+    return new RepairSession(files, transport, { ...options, membership, ownVersion, position: log?.position ?? null })
   }
 
   /** Whether the checkpoint and the log are both intact, and the log can be replayed from the checkpoint. */
