@@ -130,6 +130,13 @@ export function walkHistory(tables: TableReader, revision: number, place: number
   }
 }
 
+/** Writes a key after its length, and returns the position that follows it. */
+function putName(bytes: Uint8Array, start: number, name: ByteString): number {
+  let at = putVarint(bytes, start, name.length)
+  for (let next = 0; next < name.length; next++) bytes[at++] = name.charCodeAt(next)
+  return at
+}
+
 /**
  * The open block at the end of the history. Events reach the table only on `flush`, so call that before reading the history inside a batch.
  */
@@ -178,8 +185,7 @@ export class HistoryEnd {
     const recordBytes = superseded === undefined ? 0 : varintLength(supersededBytes) + supersededBytes
     const rest = varintLength(place) + 1 + varintLength(name.length) + name.length + recordBytes
     const sinceBegin = revision - revisionOf(this.#key)
-    const fits = this.#length + varintLength(sinceBegin) + rest <= MAX_BLOCK_BYTES
-    const isFirst = !fits || this.#events === 0 || this.#events >= this.#fullEvents
+    const isFirst = this.#needsNewBlock(varintLength(sinceBegin) + rest)
     if (isFirst) this.#begin(batch, historyKey(revision, place))
     const delta = isFirst ? 0 : sinceBegin
     const length = varintLength(delta) + rest
@@ -190,8 +196,7 @@ export class HistoryEnd {
     let at = putVarint(bytes, sharing === null ? this.#length : 0, delta)
     at = putVarint(bytes, at, place)
     bytes[at++] = superseded === undefined ? flags : flags | EventFlag.superseding
-    at = putVarint(bytes, at, name.length)
-    for (let next = 0; next < name.length; next++) bytes[at++] = name.charCodeAt(next)
+    at = putName(bytes, at, name)
     if (superseded !== undefined) at = putVarint(bytes, at, supersededBytes)
     if (superseded !== undefined && !isShared) bytes.set(superseded, at)
     sharing?.extendHistory(this.#key, bytes, isShared ? at : length, isShared ? name : null)
@@ -217,6 +222,11 @@ export class HistoryEnd {
     if (freed > 0) this.#bytes = batch.get('history', this.#key) ?? this.#bytes
     this.#length -= freed
     return freed
+  }
+
+  /** Whether an event that would take `length` bytes in the open block must start a new one. */
+  #needsNewBlock(length: number): boolean {
+    return this.#length + length > MAX_BLOCK_BYTES || this.#events === 0 || this.#events >= this.#fullEvents
   }
 
   #begin(batch: WriteBatch, key: ByteString): void {
