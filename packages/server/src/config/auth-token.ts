@@ -18,6 +18,11 @@ export function readAuthToken(settings: Settings): { readonly tokenTtlMs?: numbe
   const hasTtl = settings.has('auth-token-ttl')
   if (type === 'simple') return hasTtl ? { tokenTtlMs: settings.integer('auth-token-ttl') * 1000 || ETCD_TTL_MS } : {}
   if (hasTtl) settings.warnings.push('--auth-token-ttl is ignored for JWT: use the ttl option of --auth-token')
+  return readJwt(settings, options)
+}
+
+/** Validates the options of `--auth-token=jwt`. Throws CONFIG. */
+function readJwt(settings: Settings, options: ReadonlyMap<string, string>): { readonly tokenTtlMs: number; readonly jwt: JwtSetting } {
   const algorithm = JWT_ALGORITHMS.find((name) => name === options.get('sign-method'))
   if (algorithm === undefined)
     throw configError(

@@ -52,27 +52,42 @@ export function readTlsSetting(
   // Client TLS needs an https URL. Peer certificates also apply with an http URL, which is the first step of a migration to TLS.
   if (pair === null || (secure === undefined && side === 'client')) return withoutTls(settings, side)
   if (given !== null && settings.boolean(flags.auto)) settings.warnings.push(`--${flags.auto} is ignored because --${flags.cert} is set`)
-  for (const url of urls)
-    if (url.tls !== true && url.flag !== 'listen-metrics-urls')
-      settings.warnings.push(`--${url.flag} ${formatUrl(url)} accepts connections without TLS or a certificate`)
+  warnOfPlainUrls(settings, urls)
   const demandCertificate = requiresCertificate(settings, side, urls)
   if (side === 'peer' && given === null && demandCertificate)
     throw configError('--peer-auto-tls generates a certificate that --peer-trusted-ca-file would reject', 'Remove one of them.')
-  const outgoing = readPair(settings, flags.outgoingCert, flags.outgoingKey)
-  const crl = settings.path(flags.crl)
-  const whole: TlsPolicy = {
-    ...policy,
-    ...(given === null ? { trustAnyServer: true } : {}),
-    ...(side === 'peer' && !demandCertificate ? { anonymousPeers: true } : {}),
-    ...(side === 'client' && demandCertificate && !settings.boolean(flags.demand) ? { noCertificateLogin: true } : {}),
-  }
+  const files = readFiles(settings, side, pair)
+  const whole: TlsPolicy = { ...policy, ...trustPolicy(settings, side, given === null, demandCertificate) }
   return {
-    files: { ...pair, ca: settings.path(flags.ca), ...(outgoing === null ? {} : { outgoing }), ...(crl === null ? {} : { crl }) },
+    files,
     demandCertificate,
     ...(Object.keys(whole).length === 0 ? {} : { policy: whole }),
     ...(given === null
       ? { selfSigned: { hosts: urls.map(({ at }) => at.host), years: settings.integer('self-signed-cert-validity') } }
       : {}),
+  }
+}
+
+function warnOfPlainUrls(settings: Settings, urls: readonly (Url & { readonly flag: FlagName })[]): void {
+  for (const url of urls)
+    if (url.tls !== true && url.flag !== 'listen-metrics-urls')
+      settings.warnings.push(`--${url.flag} ${formatUrl(url)} accepts connections without TLS or a certificate`)
+}
+
+/** Adds the CA, the pair for outgoing connections and the revocation list to the listener's own certificate and key. */
+function readFiles(settings: Settings, side: Side, pair: { readonly cert: string; readonly key: string }): TlsFileNames {
+  const flags = flagsOf(side)
+  const outgoing = readPair(settings, flags.outgoingCert, flags.outgoingKey)
+  const crl = settings.path(flags.crl)
+  return { ...pair, ca: settings.path(flags.ca), ...(outgoing === null ? {} : { outgoing }), ...(crl === null ? {} : { crl }) }
+}
+
+/** The part of the policy that says which side goes unverified, and whether a client's certificate logs it in. */
+function trustPolicy(settings: Settings, side: Side, isSelfSigned: boolean, demandCertificate: boolean): TlsPolicy {
+  return {
+    ...(isSelfSigned ? { trustAnyServer: true } : {}),
+    ...(side === 'peer' && !demandCertificate ? { anonymousPeers: true } : {}),
+    ...(side === 'client' && demandCertificate && !settings.boolean(flagsOf(side).demand) ? { noCertificateLogin: true } : {}),
   }
 }
 
