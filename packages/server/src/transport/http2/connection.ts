@@ -9,6 +9,7 @@ import {
   FrameType,
   MAX_31_BITS,
   PREFACE,
+  readDataPadding,
   readUint32,
   writeFrameHeader,
   writeGoaway,
@@ -184,11 +185,20 @@ export class Http2Connection implements FrameSink, StreamOwner {
     const alive = this.#keepAlive.check(nowMs)
     if (alive === 'end') return this.#fail(Http2Code.NO_ERROR, 'ping timeout')
     if (alive === 'ping') this.#ping(PING_ALIVE)
+    this.#tickStreams(nowMs)
+    this.#drainIfDue(nowMs)
+  }
+
+  #tickStreams(nowMs: number): void {
     for (const stream of this.#streams.values()) {
       stream.consumer?.onTick(nowMs)
-      if (!stream.closed && stream.queuedBytes > 0 && nowMs - stream.progressMs >= limits.stallTimeoutMs)
+      if (!stream.closed && stream.queuedBytes > 0 && nowMs - stream.progressMs >= this.limits.stallTimeoutMs)
         this.reset(stream, Http2Code.CANCEL)
     }
+  }
+
+  #drainIfDue(nowMs: number): void {
+    const { limits } = this
     const idle = limits.idleTimeoutMs > 0 && this.#streams.size === 0 && nowMs - this.#streamlessSinceMs >= limits.idleTimeoutMs
     if (idle && this.#drainingSinceMs === null) this.drain()
     if (this.#drainingSinceMs !== null && nowMs - this.#drainingSinceMs >= limits.drainNoticeMs) this.#drainFinally()
@@ -327,15 +337,9 @@ export class Http2Connection implements FrameSink, StreamOwner {
   #onData(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     if (id === 0) throw protocolError('DATA on stream 0')
     const length = end - start
-    let from = start
-    let to = end
-    if ((flags & Flag.PADDED) !== 0) {
-      if (length === 0) throw frameSizeError('DATA without its pad length')
-      const padding = bytes[start] as number
-      if (padding >= length) throw protocolError('padding longer than DATA')
-      from++
-      to -= padding
-    }
+    const isPadded = (flags & Flag.PADDED) !== 0
+    const from = isPadded ? start + 1 : start
+    const to = isPadded ? end - readDataPadding(bytes, start, length) : end
     this.#takeWindow(length)
     const stream = this.#streams.get(id)
     if (stream === undefined) return this.#onClosedStream(id, 'DATA')
@@ -345,10 +349,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     const last = (flags & Flag.END_STREAM) !== 0
     const content = to - from
     if (content === 0 && !last) this.#control()
-    if (stream.bodyLeft >= 0) {
-      stream.bodyLeft -= content
-      if (stream.bodyLeft < 0 || (last && stream.bodyLeft > 0)) return this.#streamError(stream, Http2Code.PROTOCOL_ERROR)
-    }
+    if (!stream.countBody(content, last)) return this.#streamError(stream, Http2Code.PROTOCOL_ERROR)
     if (last) stream.remoteEnded = true
     if (length > content) this.consumed(stream, length - content)
     if (content === 0 && !last) return

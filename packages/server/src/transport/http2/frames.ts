@@ -1,4 +1,5 @@
 import type { ByteOutput } from './byte-output.js'
+import { frameSizeError, protocolError } from './errors.js'
 
 /** The frame types of RFC 9113 section 6. */
 export const FrameType = {
@@ -53,6 +54,14 @@ export function putUint32(target: Uint8Array, at: number, value: number): void {
 
 export const readUint32 = (bytes: Uint8Array, at: number): number =>
   (((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0
+
+/** Returns the number of padding bytes at the end of a padded DATA frame, whose payload has `length` bytes from `start`. */
+export function readDataPadding(bytes: Uint8Array, start: number, length: number): number {
+  if (length === 0) throw frameSizeError('DATA without its pad length')
+  const padding = bytes[start] as number
+  if (padding >= length) throw protocolError('padding longer than DATA')
+  return padding
+}
 
 export function writeFrameHeader(out: ByteOutput, length: number, type: number, flags: number, streamId: number): void {
   out.reserve(FRAME_HEADER_BYTES)

@@ -70,6 +70,13 @@ export class Http2Stream {
     return this.#owner.remote
   }
 
+  /** Counts received bytes against the announced content-length. Returns false if the body is longer, or ends too early. */
+  countBody(bytes: number, last: boolean): boolean {
+    if (this.bodyLeft < 0) return true
+    this.bodyLeft -= bytes
+    return last ? this.bodyLeft === 0 : this.bodyLeft >= 0
+  }
+
   /** Sends the response headers, once and before any data. `constant` means that the list may be cached. `end` also ends the stream. */
   respond(fields: FlatFields, constant: boolean, end: boolean): void {
     this.#owner.respond(this, fields, constant, end)
