@@ -128,6 +128,14 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
   if (!((waitForAllMembersMs ?? 0) >= 0)) throw configError(`waitForAllMembersMs must be at least 0, not ${waitForAllMembersMs}`)
   const listen = readAddress('listen', options.listen ?? own.address)
   const tlsFiles = readTlsPaths('tls', tls, options.tlsFiles)
+  checkPeerAuthentication(options, tlsFiles, listen)
+  const { replaceLostDisk } = options
+  return { token, founding, own, joins, waitForAllMembersMs, replaceLostDisk, listen, secret, previousSecret, tls, tlsFiles }
+}
+
+/** Throws CONFIG unless peers authenticate with either a secret or certificates. Loopback and `insecure` need neither. */
+function checkPeerAuthentication(options: Partial<ClusterOptions>, tlsFiles: TlsPaths | undefined, listen: HostPort): void {
+  const { secret, previousSecret, tls } = options
   if (previousSecret !== undefined && secret === undefined) throw configError('previousSecret needs secret')
   if (previousSecret !== undefined) requireSecret(previousSecret)
   if (secret !== undefined && (tls ?? tlsFiles) !== undefined)
@@ -138,8 +146,6 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
     const hint = 'Set secret or tls, listen on 127.0.0.1, or set insecure on a private network.'
     throw configError(`listen: ${formatAddress(listen)} is not loopback, and peers are not authenticated`, hint)
   }
-  const { replaceLostDisk } = options
-  return { token, founding, own, joins, waitForAllMembersMs, replaceLostDisk, listen, secret, previousSecret, tls, tlsFiles }
 }
 
 /** Throws CONFIG unless `tls` has a CA, certificate and key. Without a CA, the port would accept every publicly signed certificate. */

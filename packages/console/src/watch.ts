@@ -50,19 +50,8 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
   while (!signal.aborted) {
     const request = { ...range, ...(place.from === 0 ? {} : { start_revision: String(place.from) }) }
     try {
-      for await (const message of gateway.stream<WireWatch>('v3/watch', { create_request: request }, signal)) {
-        // Skip revisions that were compacted.
-        const oldest = Number(message.compact_revision ?? 0)
-        if (place.from > 0 && oldest > place.from) follower.onGap(place.from, oldest - 1)
-        place.from = Math.max(place.from, oldest)
-        if (message.canceled === true) throw new Refused(0, message.cancel_reason ?? 'the watch was ended')
-        if (message.created === true) follower.onError(null)
-        const events = (message.events ?? []).map(eventOf)
-        // Resume after the last event. Use the header's revision only for a new watch: a lagging watch would skip events by resuming there.
-        const last = events.at(-1)?.entry.modRevision ?? (place.from === 0 ? Number(message.header?.revision ?? 0) : 0)
-        place.from = Math.max(place.from, last + 1)
-        if (events.length > 0) follower.onEvents(events)
-      }
+      for await (const message of gateway.stream<WireWatch>('v3/watch', { create_request: request }, signal))
+        deliver(message, place, follower)
       follower.onError('The member has ended the stream.')
     } catch (error) {
       if (signal.aborted) return
@@ -71,6 +60,21 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
     }
     await pause(signal)
   }
+}
+
+/** Passes one response to the follower, and advances `place` past it. Throws Refused if the member has cancelled the watch. */
+function deliver(message: WireWatch, place: Place, follower: Follower): void {
+  // Skip revisions that were compacted.
+  const oldest = Number(message.compact_revision ?? 0)
+  if (place.from > 0 && oldest > place.from) follower.onGap(place.from, oldest - 1)
+  place.from = Math.max(place.from, oldest)
+  if (message.canceled === true) throw new Refused(0, message.cancel_reason ?? 'the watch was ended')
+  if (message.created === true) follower.onError(null)
+  const events = (message.events ?? []).map(eventOf)
+  // Resume after the last event. Use the header's revision only for a new watch: a lagging watch would skip events by resuming there.
+  const last = events.at(-1)?.entry.modRevision ?? (place.from === 0 ? Number(message.header?.revision ?? 0) : 0)
+  place.from = Math.max(place.from, last + 1)
+  if (events.length > 0) follower.onEvents(events)
 }
 
 const eventOf = ({ type, kv = {} }: NonNullable<WireWatch['events']>[number]): WatchEvent => ({

@@ -45,8 +45,7 @@ const MAX_WAIT = '60m'
 
 /** Validates the common flags, or throws UsageError. `humanFormat` is the default format on a terminal. */
 export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFormat = 'plain'): CommonOptions {
-  const output = flags.output?.toLowerCase() ?? (io.stdoutIsTerminal ? humanFormat : 'plain')
-  if (!isFormat(output)) throw new UsageError(`--output must be ${OUTPUT_FORMATS.join(', ')}, not ${JSON.stringify(output)}`)
+  const output = readOutput(flags.output, io.stdoutIsTerminal ? humanFormat : 'plain')
   const protocol = flags.etcd === true ? 'etcd' : 'balsa'
   const given = flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? DEFAULT_ENDPOINT
   const endpoints = readEndpoints(given.replace(PEER_SCHEME, ''), flags.endpoints === undefined ? 'BALSA_ENDPOINTS' : '--endpoints')
@@ -73,6 +72,12 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
     protocol,
     tls,
   }
+}
+
+function readOutput(text: string | undefined, fallback: OutputFormat): OutputFormat {
+  const output = text?.toLowerCase() ?? fallback
+  if (!isFormat(output)) throw new UsageError(`--output must be ${OUTPUT_FORMATS.join(', ')}, not ${JSON.stringify(output)}`)
+  return output
 }
 
 /**

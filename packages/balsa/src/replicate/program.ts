@@ -114,15 +114,8 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
   }
   for (const [name, command] of Object.entries(commands)) requireFunction(`commands.${name}`, command)
   const named = readMigrations(migrations)
-  let encoded: Uint8Array
-  try {
-    encoded = encodeWith(initial, { keepsBuffers: true })
-  } catch (error) {
-    throw configError(`initial: ${messageOf(error)}`, error instanceof BalsaError ? error.hint : undefined)
-  }
-  if (!isObject(initial) || ['date', 'bytes', 'buffer'].includes(kindOf(initial))) {
-    throw configError('initial must be a plain object, array, Map or Set', 'Commands change it in place. Wrap a single value: { value }.')
-  }
+  const encoded = encodeInitial(initial)
+  requireContainer(initial)
   const bytes = encoded.length + encodeValue([...Object.keys(commands), ...named.keys()]).length + ANNOUNCEMENT_OVERHEAD_BYTES
   if (bytes > maxBytes) {
     throw configError(
@@ -140,6 +133,20 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
     refuseWhenOutdated,
     maxClusterVersion: Math.min(maxClusterVersion, LATEST_VERSION),
     maxEntryBytes: maxBytes,
+  }
+}
+
+function encodeInitial(initial: unknown): Uint8Array {
+  try {
+    return encodeWith(initial, { keepsBuffers: true })
+  } catch (error) {
+    throw configError(`initial: ${messageOf(error)}`, error instanceof BalsaError ? error.hint : undefined)
+  }
+}
+
+function requireContainer(initial: unknown): asserts initial is object {
+  if (!isObject(initial) || ['date', 'bytes', 'buffer'].includes(kindOf(initial))) {
+    throw configError('initial must be a plain object, array, Map or Set', 'Commands change it in place. Wrap a single value: { value }.')
   }
 }
 

@@ -60,16 +60,7 @@ export function txnOutcome(response: TxnResponse, txn: Txn, revision: number): T
 function operationOutcome(operation: TxnOperation, done: ResponseOp | undefined, revision: number): OperationOutcome {
   const response = done?.response ?? null
   if (operation.type === 'range' && response?.case === 'responseRange') return rangeResult(response.value)
-  if (operation.type === 'put' && response?.case === 'responsePut') {
-    const { prevKv } = response.value
-    const lease = operation.lease ?? prevKv?.lease ?? 0n
-    return {
-      type: 'put',
-      record: { ...metadataAfterPut(revision, prevKv), lease },
-      valueBytes: (operation.value ?? prevKv?.value ?? '').length,
-      previous: operation.previous && prevKv !== null ? recordOf(prevKv) : null,
-    }
-  }
+  if (operation.type === 'put' && response?.case === 'responsePut') return putOutcome(operation, response.value.prevKv, revision)
   if (operation.type === 'delete' && response?.case === 'responseDeleteRange') {
     const { deleted, prevKvs } = response.value
     return { type: 'delete', deleted, previous: prevKvs.map(entryOf) }
@@ -78,4 +69,18 @@ function operationOutcome(operation: TxnOperation, done: ResponseOp | undefined,
     return { type: 'txn', outcome: txnOutcome(response.value, operation.txn, revision) }
   }
   throw unexpectedResponse(`${response?.case ?? 'nothing'} for a ${operation.type}`)
+}
+
+function putOutcome(
+  operation: Extract<TxnOperation, { readonly type: 'put' }>,
+  prevKv: KeyValue | null,
+  revision: number,
+): OperationOutcome {
+  const lease = operation.lease ?? prevKv?.lease ?? 0n
+  return {
+    type: 'put',
+    record: { ...metadataAfterPut(revision, prevKv), lease },
+    valueBytes: (operation.value ?? prevKv?.value ?? '').length,
+    previous: operation.previous && prevKv !== null ? recordOf(prevKv) : null,
+  }
 }

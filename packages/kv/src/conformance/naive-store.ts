@@ -72,13 +72,7 @@ export class NaiveStore {
   #replaced: bigint[] = []
 
   apply(index: number, timeMs: number, command: Command): CommandResult {
-    this.timeMs = Math.max(this.timeMs, timeMs)
-    this.sessions = this.sessions.filter((session) => this.timeMs - session.lastActiveMs <= session.ttlMs)
-    if (command.type === 'epoch' && command.restarted) this.restartedAtMs = timeMs
-    if (command.type === 'clock') this.#setClock(command.term, command.wallMs)
-    for (const lease of this.overdue().slice(0, 16)) this.#expire(lease)
-    for (const id of this.epoch === null ? [] : this.#leasesNamedBy(command))
-      for (const lease of this.overdue().filter((each) => each.id === id)) this.#expire(lease)
+    this.#advanceTime(timeMs, command)
     if (command.type === 'epoch') this.clusterVersion = Math.max(this.clusterVersion, command.clusterVersion)
     if (command.type === 'openSession') return this.#open(index, command.ttlMs, command.clientNonce.join())
     if (command.type === 'advance' || command.type === 'space' || command.type === 'alarm' || command.type === 'auth')
@@ -100,6 +94,17 @@ export class NaiveStore {
     if (sequence < session.firstUnanswered) return refused('STALE_REQUEST')
     session.answers[sequence] ??= this.#write(command, index)
     return session.answers[sequence]
+  }
+
+  /** Moves the clocks forward, and expires the sessions and leases that end before the command runs. */
+  #advanceTime(timeMs: number, command: Command): void {
+    this.timeMs = Math.max(this.timeMs, timeMs)
+    this.sessions = this.sessions.filter((session) => this.timeMs - session.lastActiveMs <= session.ttlMs)
+    if (command.type === 'epoch' && command.restarted) this.restartedAtMs = timeMs
+    if (command.type === 'clock') this.#setClock(command.term, command.wallMs)
+    for (const lease of this.overdue().slice(0, 16)) this.#expire(lease)
+    for (const id of this.epoch === null ? [] : this.#leasesNamedBy(command))
+      for (const lease of this.overdue().filter((each) => each.id === id)) this.#expire(lease)
   }
 
   overdue(): NaiveLease[] {

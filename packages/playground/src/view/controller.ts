@@ -126,14 +126,19 @@ export class Controller {
     const command = request?.command
     if (frame === null && command?.type === 'open' && command.link !== FIRST_PAGE) return this.#refuseLink(problem)
     const isPlayback = command?.type === 'play'
-    if (problem !== null || (isPlayback && frame !== null && this.#shouldPause(frame))) this.isPlaying = false
-    this.problem = problem ?? this.problem
-    this.frame = frame ?? this.frame
+    this.#adopt(frame, problem, isPlayback)
     if (this.isPlaying && isPlayback) return
     if (this.isPlaying || !this.isBusy) this.nowMs = this.frame?.link.atMs ?? 0
     // Do not update the URL after `open`, so that a refused link stays in the address bar, where the user can correct it.
     if (command?.type !== 'open') this.#saveLocation()
     this.#render()
+  }
+
+  /** Keeps what a response brought. A problem pauses the playback, and so does a frame that needs the user's attention. */
+  #adopt(frame: Frame | null, problem: Response['problem'], isPlayback: boolean): void {
+    if (problem !== null || (isPlayback && frame !== null && this.#shouldPause(frame))) this.isPlaying = false
+    this.problem = problem ?? this.problem
+    this.frame = frame ?? this.frame
   }
 
   #shouldPause({ guide, findings }: Frame): boolean {

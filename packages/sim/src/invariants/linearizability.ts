@@ -6,6 +6,7 @@ import { violate } from './violate.js'
 import type { World } from '../world/world.js'
 
 type Each = Operation<RegisterInput, RegisterOutput>
+type Placed = { readonly operation: Each; readonly place: number }
 
 const MAX_STEPS = 3_000_000
 const TOKEN = /\.*\d+;/g
@@ -39,27 +40,14 @@ export function checkLinearizability(world: World, history: History, finalValues
  */
 function checkList(world: World, key: string, operations: readonly Each[], finalValue: string | null): void {
   const name = 'linearizability'
-  const order = finalValue?.match(TOKEN) ?? []
-  const placeOf = new Map(order.map((token, at) => [token, at + 1]))
-  const placed: { readonly operation: Each; readonly place: number }[] = []
-  for (const operation of operations) {
-    const { input, output } = operation
-    if (input.f === 'append') {
-      const place = placeOf.get(input.value)
-      if (place !== undefined) placed.push({ operation, place })
-    } else if (input.f === 'get' && output !== null && output !== 'done' && 'value' in output) {
-      const seen = output.value ?? ''
-      if (!(finalValue ?? '').startsWith(seen)) violate(world, name, `${key}: a read saw ${seen}, which is not a prefix of ${finalValue}`)
-      placed.push({ operation, place: (seen.match(TOKEN) ?? []).length + 0.5 })
-    }
-  }
+  const placed = placeInList(world, key, operations, finalValue)
   // Sweep the calls in order, tracking the furthest position of any operation that has already returned.
   const byCall = [...placed].sort((a, b) => a.operation.calledAt - b.operation.calledAt)
   const byReturn = placed
     .filter(({ operation }) => operation.returnedAt !== Infinity)
     .sort((a, b) => a.operation.returnedAt - b.operation.returnedAt)
   let ended = 0
-  let furthest: { readonly operation: Each; readonly place: number } | null = null
+  let furthest: Placed | null = null
   for (const each of byCall) {
     for (let next = byReturn[ended]; next !== undefined && next.operation.returnedAt < each.operation.calledAt; next = byReturn[++ended]) {
       if (furthest === null || next.place > furthest.place) furthest = next
@@ -70,4 +58,24 @@ function checkList(world: World, key: string, operations: readonly Each[], final
       violate(world, name, `${key}: ${describe(each)} began after ${describe(furthest)} had ended, but precedes it in ${finalValue}`)
     }
   }
+}
+
+/** Gives each append and read its place in the order of the final value. Reports a read that is not a prefix of that value. */
+function placeInList(world: World, key: string, operations: readonly Each[], finalValue: string | null): Placed[] {
+  const order = finalValue?.match(TOKEN) ?? []
+  const placeOf = new Map(order.map((token, at) => [token, at + 1]))
+  const placed: Placed[] = []
+  for (const operation of operations) {
+    const { input, output } = operation
+    if (input.f === 'append') {
+      const place = placeOf.get(input.value)
+      if (place !== undefined) placed.push({ operation, place })
+    } else if (input.f === 'get' && output !== null && output !== 'done' && 'value' in output) {
+      const seen = output.value ?? ''
+      if (!(finalValue ?? '').startsWith(seen))
+        violate(world, 'linearizability', `${key}: a read saw ${seen}, which is not a prefix of ${finalValue}`)
+      placed.push({ operation, place: (seen.match(TOKEN) ?? []).length + 0.5 })
+    }
+  }
+  return placed
 }

@@ -276,7 +276,7 @@ export class SimNetwork {
   }
 
   readonly #arrive = (packet: Packet): void => {
-    const { link, message, incarnation } = packet
+    const { link, message } = packet
     const transport = this.#transports.get(link.to)
     if (transport === undefined || !transport.owner.alive || link.cuts.size > 0) return
     if (transport.owner.paused) {
@@ -287,18 +287,19 @@ export class SimNetwork {
     if (transport.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
     const { clusterId = link.clusterId } = transport.admission ?? {}
     if (link.clusterId !== undefined && link.clusterId !== clusterId) return transport.admission?.foreign?.(link.from, link.clusterId)
-    if (!transport.admits(link.from, incarnation, packet)) return
-    // The sender also checks the receiver, because a real handshake checks in both directions.
-    const caller = this.#transports.get(link.from)
-    if (
-      caller !== undefined &&
-      caller.admission?.incarnation === incarnation &&
-      !caller.admits(link.to, transport.admission?.incarnation ?? 0, packet)
-    )
-      return
+    if (!this.#admitEachOther(transport, packet)) return
     this.delivered++
     if (isReplicaMessage(message)) this.markUnsettled()
     transport.handlers?.onMessage(link.from as MemberId, message)
+  }
+
+  /** Whether the receiver admits the packet's sender, and the sender the receiver. A real handshake checks in both directions. */
+  #admitEachOther(receiver: SimTransport, packet: Packet): boolean {
+    const { link, incarnation } = packet
+    if (!receiver.admits(link.from, incarnation, packet)) return false
+    const sender = this.#transports.get(link.from)
+    if (sender === undefined || sender.admission?.incarnation !== incarnation) return true
+    return sender.admits(link.to, receiver.admission?.incarnation ?? 0, packet)
   }
 }
 

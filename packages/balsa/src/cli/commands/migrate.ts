@@ -52,9 +52,8 @@ async function hasAuthentication(client: EtcdClient): Promise<boolean | null> {
   }
 }
 
-export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
-  const options = commonOptions(flags, io)
-  const { once = false, finish = false, force = false } = flags
+/** Reads the endpoints and the TLS files of both clusters. Throws UsageError. */
+function readSides(flags: MigrateFlags) {
   if (flags.from === undefined || flags.to === undefined)
     throw new UsageError('--from and --to are required: the endpoints (host:port) of each cluster')
   if (flags.secretFile !== undefined) throw new UsageError('migrate needs client ports, and cannot use --secret-file')
@@ -62,9 +61,21 @@ export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
   const tls = readTls(flags, [...sources, ...targets])
   const sourceTls = { ...tls, ...readTls({ cacert: flags.fromCacert, cert: flags.fromCert, key: flags.fromKey }, sources, '--from-') }
   const targetTls = { ...tls, ...readTls({ cacert: flags.toCacert, cert: flags.toCert, key: flags.toKey }, targets, '--to-') }
-  if (finish && !once) throw new UsageError('--finish requires --once; without --once, Ctrl-C finishes the migration')
-  const batch = wholeNumber(flags.batch, '--batch') ?? 1
+  return { sources, targets, sourceTls, targetTls }
+}
+
+function readBatch(text: string | undefined): number {
+  const batch = wholeNumber(text, '--batch') ?? 1
   if (batch < 1 || batch > MAX_BATCH) throw new UsageError(`--batch must be between 1 and ${MAX_BATCH}`)
+  return batch
+}
+
+export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
+  const options = commonOptions(flags, io)
+  const { once = false, finish = false, force = false } = flags
+  const { sources, targets, sourceTls, targetTls } = readSides(flags)
+  if (finish && !once) throw new UsageError('--finish requires --once; without --once, Ctrl-C finishes the migration')
+  const batch = readBatch(flags.batch)
   const clock = new NodeClock()
   const random = new NodeRandom()
   const open = (endpoints: readonly string[], sideTls: TlsOptions, user: string | undefined, flag: string): EtcdClient =>

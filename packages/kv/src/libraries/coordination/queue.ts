@@ -61,10 +61,11 @@ export function queuePrefix(name: BytesLike): Uint8Array {
 /** Waits until this contender is first. If it loses its lease, it joins the end of the queue again. */
 export async function waitInQueue(environment: CoordinationEnvironment, prefix: Uint8Array, options: QueueOptions): Promise<Place> {
   const { clock, random } = environment
+  const { ttlMs = DEFAULT_TTL_MS, value = '', waitMs = Number.POSITIVE_INFINITY } = options
   const waiting = new Waiting(clock, 'waiting for the cluster', options)
   try {
     for (let failures = 0; ; failures++) {
-      const place = await tryOnce(environment, prefix, options, waiting)
+      const place = await tryOnce(environment, prefix, { ttlMs, value, waitMs }, waiting)
       if (place !== null) return place
       if (waiting.signal.aborted) throw waiting.error
       await waiting.pause(Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** failures) * (0.5 + random.next() / 2))
@@ -79,7 +80,7 @@ export async function waitInQueue(environment: CoordinationEnvironment, prefix: 
 async function tryOnce(
   environment: CoordinationEnvironment,
   prefix: Uint8Array,
-  { ttlMs = DEFAULT_TTL_MS, value = '', waitMs = Number.POSITIVE_INFINITY }: QueueOptions,
+  { ttlMs, value, waitMs }: { readonly ttlMs: number; readonly value: BytesLike; readonly waitMs: number },
   waiting: Waiting,
 ): Promise<Place | null> {
   let lease: KeptLease | null = null
@@ -98,20 +99,28 @@ async function tryOnce(
     if (!waiting.isOver && lease.remainingMs > 0) return place
   } catch (error) {
     if (!(error instanceof BalsaError)) throw error
-    // Over the etcd API, NO_SPACE arrives as the cause of OUTCOME_UNKNOWN.
-    const refusal = error.cause instanceof BalsaError && error.cause.code === 'NO_SPACE' ? error.cause : error
-    if (FINAL.has(refusal.code) || refusal.family === 'fatal') {
+    const refusal = finalRefusalIn(error)
+    if (refusal !== null) {
       void lease?.release()
       throw refusal
     }
   }
-  const hasWaitedInVain = waitMs > 0 && waiting.isOver && waiting.error.code === 'DEADLINE'
-  if (place !== null && hasWaitedInVain && (await staysAsFirst(environment, prefix, place)) && place.lease.remainingMs > 0) return place
+  if (place !== null && hasWaitedInVain(waiting, waitMs) && (await staysAsFirst(environment, prefix, place)) && place.lease.remainingMs > 0)
+    return place
   // Wait briefly for the release, so that a program that exits now leaves no key in the queue. If the cluster does not respond, the key
   // expires with its lease.
   if (lease !== null) await settledWithin(environment.clock, LEAVING_MS, lease.release())
   return null
 }
+
+/** Returns the error that ends the wait for good, or null if another attempt may succeed. */
+function finalRefusalIn(error: BalsaError): BalsaError | null {
+  // Over the etcd API, NO_SPACE arrives as the cause of OUTCOME_UNKNOWN.
+  const refusal = error.cause instanceof BalsaError && error.cause.code === 'NO_SPACE' ? error.cause : error
+  return FINAL.has(refusal.code) || refusal.family === 'fatal' ? refusal : null
+}
+
+const hasWaitedInVain = (waiting: Waiting, waitMs: number): boolean => waitMs > 0 && waiting.isOver && waiting.error.code === 'DEADLINE'
 
 /**
  * Leaves the queue, unless this contender has become first. Returns true if it has. In a long queue the oldest waiter's time ends before it

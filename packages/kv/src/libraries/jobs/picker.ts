@@ -41,17 +41,24 @@ export interface Pick {
 /** Whether the job has crashed, and one more crash would make it a dead letter. It runs alone, so that no other job can cause that. */
 export const isSuspect = ({ token: { crashes = 0 } }: Candidate, maxCrashes: number): boolean => crashes > 0 && crashes === maxCrashes - 1
 
-export function pick(input: PickInput): Pick {
-  const { free, nowMs, wallMs } = input
-  let waitMs = Infinity
+/** Returns the tokens that are due, most urgent first, and the time until the next of the others is due. */
+function dueCandidates({ candidates, wallMs }: PickInput): { readonly due: readonly Candidate[]; readonly nextDueInMs: number } {
+  let nextDueInMs = Infinity
   const due: Candidate[] = []
-  for (const list of input.candidates) {
+  for (const list of candidates) {
     for (const candidate of list) {
-      if (candidate.isTimed && candidate.timeMs > wallMs) waitMs = Math.min(waitMs, candidate.timeMs - wallMs)
+      if (candidate.isTimed && candidate.timeMs > wallMs) nextDueInMs = Math.min(nextDueInMs, candidate.timeMs - wallMs)
       else due.push(candidate)
     }
   }
   due.sort((a, b) => a.priority - b.priority || a.timeMs - b.timeMs)
+  return { due, nextDueInMs }
+}
+
+export function pick(input: PickInput): Pick {
+  const { free, nowMs } = input
+  const { due, nextDueInMs } = dueCandidates(input)
+  let waitMs = nextDueInMs
   const chosen: Candidate[] = []
   const stealable: Candidate[] = []
   const early: Candidate[] = []

@@ -124,7 +124,7 @@ export class Run {
 
   /** Runs the job. `known` saves the read if the claim has returned the job. Rejects only if the job cannot be read. */
   async start(known: HeadJob | null): Promise<void> {
-    const { environment, layout, policy } = this.#context
+    const { environment, layout } = this.#context
     const job = known ?? (await this.#find())
     if (job === null) return
     this.#job = job
@@ -134,14 +134,8 @@ export class Run {
     if (stored.job !== undefined && stored.job !== job.id) return this.#park(job, { after: stored.after })
     // V8 is many times slower at adding properties to a spread copy.
     const token: Token = Object.assign({}, stored, { job: job.id })
-    if (token.isDead === true) return this.#markDead(job, token, new Error(token.error))
-    if ((token.crashes ?? 0) >= policy.crashes)
-      return this.#markDead(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
-    // A group's token becomes ready as soon as the previous job ends, so requeue it if this job is not due yet.
-    const dueMs = Math.max(job.record.dueMs ?? 0, token.retryMs ?? 0)
-    if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(job, token, dueMs)
-    // The token has overtaken others with the priority of an earlier job of its line.
-    if (groupOf(job.id) !== '' && (job.record.priority ?? 0) > (stored.priority ?? 0)) return this.#park(job, token)
+    const settingAside = this.#setAsideIfNotRunnable(job, token)
+    if (settingAside !== null) return settingAside
     if (coalesceOf(job.record) !== undefined) {
       const start = when([isStored(layout, job)], stopCoalescing(layout, job.id, job.record))
       if (!succeeded((await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })).result))
@@ -152,6 +146,20 @@ export class Run {
     if (this.#correction === null) return
     this.#onIdle()
     await this.#correction
+  }
+
+  /** Makes the job a dead letter if it has failed for good, or requeues it if it is not its turn. Returns null if it may run. */
+  #setAsideIfNotRunnable(job: HeadJob, token: Token): Promise<void> | null {
+    const { environment, policy } = this.#context
+    if (token.isDead === true) return this.#markDead(job, token, new Error(token.error))
+    if ((token.crashes ?? 0) >= policy.crashes)
+      return this.#markDead(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
+    // A group's token becomes ready as soon as the previous job ends, so requeue it if this job is not due yet.
+    const dueMs = Math.max(job.record.dueMs ?? 0, token.retryMs ?? 0)
+    if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(job, token, dueMs)
+    // The token has overtaken others with the priority of an earlier job of its line.
+    if (groupOf(job.id) !== '' && (job.record.priority ?? 0) > (token.priority ?? 0)) return this.#park(job, token)
+    return null
   }
 
   /** Reads the token's first job. If there is nothing to run, releases the token and returns null. */
@@ -423,9 +431,7 @@ export class Run {
         if (error instanceof BalsaError && error.family === 'unknown') unknown = error
         continue
       }
-      if (!result.succeeded && succeeded(result.results[0])) throw compareFailed(job)
-      // After a lost response, report the unknown outcome instead of FENCED: the earlier attempt may have succeeded.
-      if (!result.succeeded) throw unknown ?? fenced(job)
+      if (!result.succeeded) throw commitFailure(job, result, unknown)
       this.#isCommitted = true
       if (mode === 'stay') this.#keepAfter(job)
       this.#correction = handover.correct(resultsIn(result.results[1]), result.revision)
@@ -438,6 +444,14 @@ const isStored = (layout: Layout<KeyPrefix>, { id, createRevision }: HeadJob): C
   key: layout.key(`job/${id}`),
   createRevision,
 })
+
+/** Returns the error for a commit whose transaction did not succeed. `unknown` is the error of an earlier attempt without a response. */
+function commitFailure(job: HeadJob, { results }: TransactionResult, unknown: BalsaError | null): BalsaError {
+  const isStillHeld = succeeded(results[0])
+  if (isStillHeld) return compareFailed(job)
+  // After a lost response, report the unknown outcome instead of FENCED: the earlier attempt may have succeeded.
+  return unknown ?? fenced(job)
+}
 
 const compareFailed = ({ id }: HeadJob): BalsaError =>
   new BalsaError('COMPARE_FAILED', `commit: a condition does not hold for job ${id}`, {
