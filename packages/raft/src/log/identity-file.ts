@@ -93,6 +93,12 @@ export async function writeIdentity(fileSystem: FileSystem, directory: string, i
   await replaceFile(fileSystem, directory, IDENTITY_NAME, bytes)
 }
 
+export class DamagedIdentityError extends BalsaError {
+  constructor(path: string) {
+    super('CORRUPT', `${path}: the identity file is damaged (byte 0)`, { hint: DAMAGED_HINT })
+  }
+}
+
 /** The directory's identity, or null if it is uninitialized. Throws CORRUPT, IO_ERROR (fatal). */
 export async function findIdentity(fileSystem: FileSystem, directory: string, crc32: Crc32): Promise<StoredIdentity | null> {
   return (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) ? readIdentity(fileSystem, directory, crc32) : null
@@ -106,7 +112,7 @@ export async function readIdentity(fileSystem: FileSystem, directory: string, cr
     const bytes = await handle.read(0, MAX_FILE_BYTES)
     const view = viewOf(bytes)
     if (bytes.length < FILE_BYTES || view.getUint32(4, true) !== MAGIC || view.getUint32(0, true) !== crc32(bytes.subarray(4))) {
-      throw new BalsaError('CORRUPT', `${path}: the identity file is damaged (byte 0)`, { hint: DAMAGED_HINT })
+      throw new DamagedIdentityError(path)
     }
     const hasSafeNames = view.getUint32(8, true) >= SAFE_NAMES_VERSION
     requireFormat(view, hasSafeNames ? SAFE_NAMES_VERSION : FORMAT_VERSION, path, 'file')

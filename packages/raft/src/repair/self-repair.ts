@@ -36,6 +36,7 @@ import { type SalvagedMembership, salvageMembership } from './salvage.js'
 import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
 import { trimLog } from './trim.js'
+import { UnrepairableError } from './unrepairable.js'
 
 export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'rewind' | 'compact' | 'reopen' | 'fetch' | 'reset'
 
@@ -79,9 +80,6 @@ const SALVAGE_HINT = `${KEEP_HINT} Save what is intact with balsactl salvage, wh
 const DISK_HINT = 'Check the disk and the memory. Copy the directory to a sound disk, and start from the copy.'
 const RECOVER_HINT = 'Keep every directory. Stop all members and run balsactl recover with one --data-dir for each of them.'
 const ROLLBACK_HINT = `${RECOVER_HINT} Add --accept-rollback if all of them were restored from volume snapshots.`
-
-const unrepairable = (damage: BalsaError, reason: string, hint: string): BalsaError =>
-  new BalsaError(damage.code, `${damage.message}; automatic repair is not possible: ${reason}`, { cause: damage, hint })
 
 const isReadError = (error: unknown): boolean => error instanceof BalsaError && (error.code === 'IO_ERROR' || isReadError(error.cause))
 
@@ -171,7 +169,7 @@ export class SelfRepair {
       // not be replaced by an empty one.
       const otherwise = options.createTransport === null ? '' : ' A member of a cluster needs balsactl member replace.'
       const hint = `${this.#fallbackHint} If this member has never finished starting, move the directory away and start it again.${otherwise}`
-      throw unrepairable(damage, 'the identity file is missing', hint)
+      throw new UnrepairableError(damage, 'noIdentity', 'the identity file is missing', hint)
     }
     await this.remember(damage)
     options.onEvent({ type: 'damaged', error: damage })
@@ -208,7 +206,7 @@ export class SelfRepair {
       // The files are intact, so no later method may change them.
       break
     }
-    if (isAlone) throw unrepairable(damage, 'there is no other member', this.#fallbackHint)
+    if (isAlone) throw new UnrepairableError(damage, 'noPeers', 'there is no other member', this.#fallbackHint)
     const log = isLost ? null : await findIntactLog(files)
     const session = this.#createSession(files, createTransport(identity, peers), membership, log)
     try {
@@ -216,12 +214,18 @@ export class SelfRepair {
       const method = await this.#fromPeers(files, session, batch, log)
       if (method !== null) return method
       if (session.lacksBase) {
-        throw unrepairable(damage, 'peers at cluster version 1 cannot send the lost membership', 'Run balsactl member replace.')
+        throw new UnrepairableError(
+          damage,
+          'oldPeers',
+          'peers at cluster version 1 cannot send the lost membership',
+          'Run balsactl member replace.',
+        )
       }
     } finally {
       await session.close()
     }
-    throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
+    const hint = isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT
+    throw new UnrepairableError(damage, 'noMajority', 'the healthy members are not a majority', hint)
   }
 
   #hasPeers({ newest }: SalvagedMembership): boolean {
@@ -231,7 +235,7 @@ export class SelfRepair {
   #refuseIfRecurring(damage: BalsaError, isAlone: boolean): void {
     if (this.#recent.length >= MAX_REPAIRS) {
       const hint = isAlone ? `${this.#fallbackHint} ${DISK_HINT}` : 'Check the disk, then run balsactl member replace.'
-      throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, hint)
+      throw new UnrepairableError(damage, 'recurring', `the damage came back after ${MAX_REPAIRS} repairs`, hint)
     }
   }
 

@@ -1,5 +1,5 @@
 import { type BalsaError, type DurableStorage, isDamage } from '@balsa/raft'
-import type { MemberPorts } from '@balsa/raft/internal'
+import { DamagedIdentityError, type MemberPorts, UnrepairableError } from '@balsa/raft/internal'
 import type { Life, SimMember } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 
@@ -49,12 +49,14 @@ export class SimRepair {
       world.fail(new Violation('survives-full-disk', `member ${id} stopped: ${error.message}`))
     }
     if (!isDamage(error)) return false
+    const obstacle = error instanceof UnrepairableError ? error.obstacle : null
     // Restart a process that gave up because corruption recurred: simulated faults recur more often than production tolerates.
-    if (this.isReopening || (this.completed >= MIN_REPAIRS && error.message.includes('the damage came back'))) return true
+    if (this.isReopening || (this.completed >= MIN_REPAIRS && obstacle === 'recurring')) return true
     // A member may give up if its identity file is corrupt. A missing file excuses it only before its first full start or after a wipe.
-    const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
-    const isTooOld = world.members.some(({ repair }) => repair.#hasRunAtVersion1) && error.message.includes('cluster version 1')
-    if (!excuse.test(error.message) && !isTooOld) world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
+    const mayLackIdentity = this.storage === null || this.#member.wiped
+    const isExcused = error instanceof DamagedIdentityError || (mayLackIdentity && obstacle === 'noIdentity')
+    const isTooOld = world.members.some(({ repair }) => repair.#hasRunAtVersion1) && obstacle === 'oldPeers'
+    if (!isExcused && !isTooOld) world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))
     return false
   }
 
