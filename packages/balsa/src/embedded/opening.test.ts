@@ -1,5 +1,6 @@
+import { StorageEvent } from '@balsa/raft/internal'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { Opening } from './opening.js'
+import { errorsAsWarnings, Opening, repairsAsWarnings } from './opening.js'
 
 it('warns of a long wait, and again whenever its reason changes, but at most every two seconds', () => {
   const now = vi.spyOn(performance, 'now')
@@ -21,4 +22,16 @@ it('warns of a long wait, and again whenever its reason changes, but at most eve
     opening.check(reason)
   }
   expect(warnings).toEqual(['no cluster', 'not added', 'last'].map((reason) => `openStore is waiting: ${reason}`))
+})
+
+it.each([
+  ['a single node', repairsAsWarnings, ['warn repair', 'warn touched-file', 'error lost-writes', 'warn early-compaction']],
+  ['a cluster member', errorsAsWarnings, [...Object.values(StorageEvent).map((event) => `error ${event} {}`), 'warn early-compaction']],
+])('the default logger of %s chooses its warnings by their event, not their text', (_, create, expected) => {
+  const warnings: string[] = []
+  const logger = create((message) => void warnings.push(message))
+  logger.warn({}, 'repair: this only looks like one')
+  for (const event of Object.values(StorageEvent))
+    for (const level of ['info', 'error', 'warn'] as const) logger[level]({ event }, `${level} ${event}`)
+  expect(warnings).toEqual(expected)
 })

@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
-import { LOST_WRITES, type Obstacle } from '@balsa/raft/internal'
+import { eventOf, type Obstacle, StorageEvent } from '@balsa/raft/internal'
 import { type Logger, SILENT_LOGGER } from '@balsa/server'
-import { COMPACTED_EARLY } from '@balsa/service/internal'
 
 /** The caller's abort signal and log outputs, used while a member opens. */
 export interface OpenContext {
@@ -12,24 +11,26 @@ export interface OpenContext {
   readonly warn: (message: string) => void
 }
 
+const SHOWN_BY_SINGLE_NODE: ReadonlySet<unknown> = new Set([StorageEvent.repair, StorageEvent.touchedFile, StorageEvent.earlyCompaction])
+
 /** The default logger of a single node. It shows repairs as warnings, because a repair may drop history and suggests a failing disk. */
 export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
-  warn: (_, message) => {
-    if (message.startsWith('repair:') || message === COMPACTED_EARLY) warn(message)
+  warn: (fields, message) => {
+    if (SHOWN_BY_SINGLE_NODE.has(eventOf(fields))) warn(message)
   },
-  error: (_, message) => {
-    if (message === LOST_WRITES) warn(message)
+  error: (fields, message) => {
+    if (eventOf(fields) === StorageEvent.lostWrites) warn(message)
   },
 })
 
 /** The default logger of a cluster member. It shows errors as warnings, so that a long wait for peers or disk space is not silent. */
 export const errorsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
-  warn: (_, message) => {
-    if (message === COMPACTED_EARLY) warn(message)
+  warn: (fields, message) => {
+    if (eventOf(fields) === StorageEvent.earlyCompaction) warn(message)
   },
-  error: (fields, message) => warn(`${message} ${JSON.stringify(fields)}`),
+  error: (fields, message) => warn(`${message} ${JSON.stringify({ ...fields, event: undefined })}`),
 })
 
 export const DEFAULT_OPEN_TIMEOUT_MS = 30_000

@@ -29,6 +29,8 @@ export const lackingMessage = (migration: string): string => `the state has had 
 export const LACKING_HINT = 'Deploy code that has the migration. To undo it, keep its name in migrations and add one that reverts it.'
 export const outdatedError = (migration: string): BalsaError =>
   new BalsaError('FEATURE_UNAVAILABLE', lackingMessage(migration), { hint: LACKING_HINT })
+/** The `event` field of the log entry about missing fields. */
+export const MISSING_FIELDS_EVENT = 'missing-fields'
 const MISSING_FIELDS = 'initial has fields that the stored state lacks, and that may be deleted or replaced data'
 const MISSING_FIELDS_HINT = 'They were not added. Set them in a migration, or remove them from initial.'
 
@@ -216,6 +218,7 @@ export class Migrator {
   warnOfMissingFields(names = missingFields(this.#fields, this.#context.machine().data.state)): void {
     const fields = names.filter((name) => !this.#reported.has(name))
     for (const name of fields) this.#reported.add(name)
-    if (fields.length > 0) this.#context.ports.logger.error({ fields, hint: MISSING_FIELDS_HINT }, MISSING_FIELDS)
+    if (fields.length > 0)
+      this.#context.ports.logger.error({ event: MISSING_FIELDS_EVENT, fields, hint: MISSING_FIELDS_HINT }, MISSING_FIELDS)
   }
 }

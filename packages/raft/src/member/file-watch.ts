@@ -16,6 +16,7 @@ import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isShortage, Shortage } from '../space/disk-space.js'
 import type { MemberPorts } from './options.js'
 import { type HeldFile, parentOf, WatchedFile } from './watched-file.js'
+import { StorageEvent } from './storage-events.js'
 
 const INTERVAL_MS = 1000
 /** The delay before a rebuild. It lets the other program finish, in case it is removing the whole directory. */
@@ -160,10 +161,11 @@ export class FileWatch implements FileSystem {
     for (const file of files) {
       const { path } = file
       const what = file.inspect() ?? 'changed'
-      logger.error({ file: path }, `repair: another program has ${what} ${path}; keep clean-up jobs away from the data directory`)
+      const fields = { event: StorageEvent.touchedFile, file: path }
+      logger.error(fields, `repair: another program has ${what} ${path}; keep clean-up jobs away from the data directory`)
       try {
         if (await this.#shortage.retry(() => file.rebuild(this.#inner)))
-          logger.warn({ file: path }, `repair: wrote ${path} again after another program had ${what} it; no data is lost`)
+          logger.warn(fields, `repair: wrote ${path} again after another program had ${what} it; no data is lost`)
         else this.#losses = Promise.all([this.#losses, handlers.onLost(path)])
       } catch (cause) {
         file.isIgnored = true

@@ -26,6 +26,7 @@ import { claimDirectory, type LabelStep } from './ownership.js'
 import { adoptRestoredFiles } from './restored-files.js'
 import { Run } from './run.js'
 import { StorageHealth } from './storage-health.js'
+import { StorageEvent } from './storage-events.js'
 
 const GROW_TIMEOUT_MS = 30_000
 const REOPEN_PAUSE_MS = 250
@@ -227,7 +228,10 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       throw replica.status().state === 'running' ? error : ((await run.ended()) ?? error)
     }
     this.health.isStatePartial = false
-    this.#options.logger.info({ appliedIndex: replica.status().appliedIndex }, 'repair: complete, the member has caught up')
+    this.#options.logger.info(
+      { event: StorageEvent.repair, appliedIndex: replica.status().appliedIndex },
+      'repair: complete, the member has caught up',
+    )
   }
 
   async #grow(): Promise<void> {

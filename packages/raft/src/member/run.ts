@@ -31,6 +31,7 @@ import { RivalWatch } from './rival-watch.js'
 import type { Verdict } from './rivals.js'
 import type { StorageHealth } from './storage-health.js'
 import { isGone, watchDirectory, watchRemoval } from './watches.js'
+import { StorageEvent } from './storage-events.js'
 
 interface Consensus {
   readonly replica: Replica
@@ -59,7 +60,7 @@ const NO_NETWORK: Transport = {
 /** Returns a nonzero 48-bit random number. It uses two draws, because one draw may have only 32 bits. */
 const drawIncarnation = (random: Random): number => Math.floor(random.next() * 2 ** 24) * 2 ** 24 + Math.floor(random.next() * 2 ** 24) || 1
 
-export const LOST_WRITES = 'acknowledged writes are missing: the log is an older copy, or was copied while the member ran'
+const LOST_WRITES = 'acknowledged writes are missing: the log is an older copy, or was copied while the member ran'
 
 export class Run implements RunContext {
   readonly fileSystem: FileSystem
@@ -124,7 +125,8 @@ export class Run implements RunContext {
     const { clock, logger } = this.#ports
     const error = await replaceLostFile(path, this.#consensus.replica, this.#consensus.storage, clock)
     const isReplaced = error === null || error instanceof LogReplacedError
-    if (isReplaced) logger.warn({ file: path }, `repair: a new snapshot replaces ${path}, which another program had cut or overwritten`)
+    const fields = { event: StorageEvent.touchedFile, file: path }
+    if (isReplaced) logger.warn(fields, `repair: a new snapshot replaces ${path}, which another program had cut or overwritten`)
     if (error !== null && !(isReplaced && this.#closing !== null)) this.fail(error)
   }
 
@@ -188,7 +190,7 @@ export class Run implements RunContext {
     const { voters } = replica.status().configuration
     const { recordedIndex } = replica[RECOVERY]
     if (recordedIndex <= lastIndex || voteFloor !== undefined || voters.length !== 1 || voters[0] !== replica.id) return
-    this.#ports.logger.error({ appliedIndex: recordedIndex, lastIndex }, LOST_WRITES)
+    this.#ports.logger.error({ event: StorageEvent.lostWrites, appliedIndex: recordedIndex, lastIndex }, LOST_WRITES)
   }
 
   #view(): ClusterView | null {

@@ -4,6 +4,7 @@ import { isOutOfDescriptors, Shortage } from '../space/disk-space.js'
 import { SpaceKeeper } from '../space/space-keeper.js'
 import type { RepairEvent, RepairMethod } from '../repair/self-repair.js'
 import type { MemberLogger } from './options.js'
+import { StorageEvent } from './storage-events.js'
 
 const REPAIRED: Readonly<Record<RepairMethod, string>> = {
   patch: 'repair: restored the damaged log records or values in place',
@@ -49,8 +50,12 @@ export class StorageHealth {
   constructor(clock: Clock, logger: MemberLogger) {
     this.#logger = logger
     this.space = new SpaceKeeper(clock, (error) => {
-      if (error === null) logger.info({}, 'disk space is available again: writes resume')
-      else logger.error({ code: error.code, error: error.message }, 'the disk is full: writes are refused until there is free space')
+      if (error === null) logger.info({ event: StorageEvent.diskAvailable }, 'disk space is available again: writes resume')
+      else
+        logger.error(
+          { event: StorageEvent.diskFull, code: error.code, error: error.message },
+          'the disk is full: writes are refused until there is free space',
+        )
     })
     const onChange = (error: Error | null): void => {
       if (error === null) logger.info({}, 'file descriptors are available again')
@@ -87,7 +92,7 @@ export class StorageHealth {
 
   record(event: RepairEvent): void {
     this.#activity = event.type === 'waiting' && event.for === 'space' ? 'space' : 'repair'
-    if (event.type === 'waiting') return this.#logger.warn({}, WAITING[event.for])
+    if (event.type === 'waiting') return this.#logger.warn({ event: StorageEvent.repair }, WAITING[event.for])
     if (event.type === 'damaged') {
       const { code, message } = event.error
       this.#corruptions++
@@ -96,6 +101,6 @@ export class StorageHealth {
     }
     this.#repairs[event.method]++
     this.isStatePartial ||= event.method !== 'patch'
-    this.#logger.warn({ method: event.method }, REPAIRED[event.method])
+    this.#logger.warn({ event: StorageEvent.repair, method: event.method }, REPAIRED[event.method])
   }
 }

@@ -9,7 +9,7 @@
 import { decodeCommand, type KvStateMachine } from '@balsa/kv'
 import { addsData } from '@balsa/kv/internal'
 import { ByteReader, ByteWriter, type Clock, formatId, type MemberId, type Replica } from '@balsa/raft'
-import type { SpaceKeeper, SpaceNeed, SpaceUser } from '@balsa/raft/internal'
+import { type SpaceKeeper, type SpaceNeed, type SpaceUser, StorageEvent } from '@balsa/raft/internal'
 import type { Logger } from '../ports/logger.js'
 
 export interface EarlyCompactionOptions {
@@ -124,6 +124,6 @@ export class EarlyCompaction implements SpaceUser {
     const { clock, logger } = this.#options
     if (clock.now() - this.#loggedAtMs < LOG_INTERVAL_MS) return
     this.#loggedAtMs = clock.now()
-    logger.warn({ compactedRevision, diskOf: formatId(member) }, COMPACTED_EARLY)
+    logger.warn({ event: StorageEvent.earlyCompaction, compactedRevision, diskOf: formatId(member) }, COMPACTED_EARLY)
   }
 }

@@ -17,6 +17,7 @@ import {
   type BootstrapOptions,
   type ClusterView,
   changesAtLeader,
+  eventOf,
   findStartingPoint,
   Lifecycle,
   type MemberFront,
@@ -24,6 +25,7 @@ import {
   type MemberPorts,
   type PeerState,
   type RunContext,
+  StorageEvent,
 } from '@balsa/raft/internal'
 import { ObservedCore } from './observed-core.js'
 import { ObservedMachine } from './observed-machine.js'
@@ -36,8 +38,11 @@ const OPENING: PeerState = { type: 'starting', hasData: true }
 /** The share of startup probes that are lost. Without a response, only the peer handshake can refuse a member that has lost its disk. */
 const PROBE_LOSS = 0.5
 
-/** Maps the beginning of a lifecycle log message to a coverage point. */
-const LOG_MARKS = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
+/** Maps the event of a lifecycle log entry to a coverage point. */
+const LOG_MARKS = new Map<unknown, string>([
+  [StorageEvent.diskFull, 'waits for disk space'],
+  [StorageEvent.diskAvailable, 'resumed after a full disk'],
+])
 
 /** Converts a cluster view to a probe response. It reports the members' original names, so that renames do not conflict with the flags. */
 const toState = (view: ClusterView | null, world: World): PeerState | null =>
@@ -106,10 +111,12 @@ export class SimProcess {
     const member = this.#member
     const { id, world, disk, repair, isJoiner, flags } = member
     const kind = world.options.durableState === true ? 'store' : (this.#life.service?.kind ?? 'replica')
-    const log = (_fields: object, message: string): void => {
+    const log = (fields: object, message: string): void => {
       world.options.log?.(message, id)
-      if (world.isObserved && message.includes('another program')) world.fail(new Violation('touched-files', `false alarm: ${message}`))
-      for (const [start, what] of LOG_MARKS) if (message.startsWith(start)) this.#record(what)
+      const event = eventOf(fields)
+      if (world.isObserved && event === StorageEvent.touchedFile) world.fail(new Violation('touched-files', `false alarm: ${message}`))
+      const mark = LOG_MARKS.get(event)
+      if (mark !== undefined) this.#record(mark)
     }
     const logger = { info: log, warn: log, error: log }
     const ports = {

@@ -8,6 +8,7 @@ import { traceOf, Violation } from '@balsa/sim/internal'
 import type { Commands, Definition } from '../program.js'
 import { collect } from '../state/slices.js'
 import { type Simulation, simulate } from './simulate.js'
+import { MISSING_FIELDS_EVENT } from '../migrator.js'
 
 /** Each call records its caller's release, the release that ran it, and `needed`: the oldest release compatible with the state. */
 type State = { calls: [id: number, caller: number, runner: number, needed: number][]; needed: number } & Record<string, unknown>
@@ -229,7 +230,7 @@ class DeployRun {
       throw new Violation('exactly-once', `the state holds ${calls.length} calls, and ${this.acknowledged.length} were acknowledged`)
     const expected = JSON.stringify({ needed: 4, ...Object.fromEntries(releasesUpTo(LAST_RELEASE).map((each) => [`field${each}`, each])) })
     if (JSON.stringify(fields) !== expected) throw new Violation('initial-fields', `the fields are ${JSON.stringify(fields)}`)
-    const warning = this.#simulation.errors.find((error) => error.includes('initial has fields'))
+    const warning = this.#simulation.errorsByEvent.get(MISSING_FIELDS_EVENT)
     if (warning !== undefined) throw new Violation('initial-fields', `a member has logged: ${warning}`)
   }
 }

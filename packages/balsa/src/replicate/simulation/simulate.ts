@@ -84,6 +84,8 @@ interface Running {
 export interface Simulation<State> {
   readonly cluster: TestCluster<unknown, unknown, unknown>
   readonly errors: string[]
+  /** The first of `errors` for each `event` field. */
+  readonly errorsByEvent: ReadonlyMap<unknown, string>
   readonly processes: Processes
   /** The states that diverged members saved before adopting the cluster's state. */
   readonly keptAside: { member: number; state: unknown }[]
@@ -104,7 +106,13 @@ export async function simulate<State extends object>(
   const running = new Map<number, Running>()
   const errors: string[] = []
   const keptAside: { member: number; state: unknown }[] = []
-  const logger = { info: () => undefined, error: (fields: object, message: string) => errors.push(`${message} ${JSON.stringify(fields)}`) }
+  const errorsByEvent = new Map<unknown, string>()
+  const error = ({ event, ...fields }: { readonly event?: unknown }, message: string): void => {
+    const line = `${message} ${JSON.stringify(fields)}`
+    errors.push(line)
+    if (!errorsByEvent.has(event)) errorsByEvent.set(event, line)
+  }
+  const logger = { info: () => undefined, error }
   const processes = new Processes((member) => cluster.pause(member))
   const onMistake = ({ message }: Error) => errors.push(message)
   const cluster: TestCluster<unknown, unknown, unknown> = await TestCluster.open<unknown, unknown, unknown>({
@@ -143,7 +151,7 @@ export async function simulate<State extends object>(
         })
     },
   })
-  const simulation = { cluster, errors, processes, keptAside, ...controlsOf<State>(cluster, running) }
+  const simulation = { cluster, errors, errorsByEvent, processes, keptAside, ...controlsOf<State>(cluster, running) }
   await simulation.ready()
   return simulation
 }
@@ -151,7 +159,7 @@ export async function simulate<State extends object>(
 function controlsOf<State>(
   cluster: Simulation<State>['cluster'],
   running: Map<number, Running>,
-): Omit<Simulation<State>, 'cluster' | 'errors' | 'processes' | 'keptAside'> {
+): Omit<Simulation<State>, 'cluster' | 'errors' | 'errorsByEvent' | 'processes' | 'keptAside'> {
   const instance = (member: number) => running.get(member)?.instance as Instance
   const ready = () => cluster.until(() => cluster.members.every((member) => running.get(member)?.instance?.isReady === true))
   return {
