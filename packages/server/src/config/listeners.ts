@@ -31,7 +31,9 @@ export function readListeners(settings: Settings, dataDir: string): Listeners {
   if (listenPeer === undefined) throw settings.invalid('listen-peer-urls', 'at least one URL')
   if (listenClient === undefined || listenClient.serves !== undefined) throw settings.invalid('listen-client-urls', 'at least one URL')
   requireDistinct(withSharedPorts([...peers, ...clients]))
-  if (settings.boolean('insecure') && !settings.warnings.some((warning) => warning.startsWith('--insecure leaves')))
+  const needsInsecure = (urls: readonly ListenUrl[], tls: TlsSetting | null): boolean =>
+    withSharedPorts(urls).some((url) => url.flag !== 'listen-metrics-urls' && isOpen(settings, url, tls))
+  if (settings.boolean('insecure') && !needsInsecure(peers, peerTlsSetting) && !needsInsecure(clients, clientTlsSetting))
     settings.warnings.push('--insecure is not needed by any listener: remove it')
   return { listenPeer, listenClient, morePeerListeners, moreClientListeners, clientTlsSetting, peerTlsSetting }
 }
@@ -52,11 +54,16 @@ function withSharedPorts(urls: readonly ListenUrl[]): readonly ListenUrl[] {
   })
 }
 
+/** Whether a listener is not on loopback, and has no authentication. */
+function isOpen(settings: Settings, url: ListenUrl, tls: TlsSetting | null): boolean {
+  const isPeer = url.flag === 'listen-peer-urls'
+  const isAuthenticated = (url.tls === true && tls?.demandCertificate === true) || (isPeer && settings.path('peer-secret-file') !== null)
+  return !isAuthenticated && !isLocalListener(url.at)
+}
+
 function listenerOf(settings: Settings, url: ListenUrl, tls: TlsSetting | null): ClientListener {
   const { at, flag } = url
-  const isPeer = flag === 'listen-peer-urls'
-  const isAuthenticated = (url.tls === true && tls?.demandCertificate === true) || (isPeer && settings.path('peer-secret-file') !== null)
-  if (!isAuthenticated && !isLocalListener(at)) checkOpenListener(settings, url)
+  if (isOpen(settings, url, tls)) checkOpenListener(settings, url)
   return {
     ...at,
     ...(isWildcard(at.host) ? { dualStack: true } : {}),
