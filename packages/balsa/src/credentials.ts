@@ -1,7 +1,7 @@
 /** Manages an embedded member's certificates: reloads the files, warns before they expire, and mentions an expiry in errors. */
 import { certificateFault, NodeClock, parseAddress, TlsFiles, type TlsSource } from '@balsa/host'
-import { expiryNotice, watchExpiry } from '@balsa/host/internal'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { expiryNotice, isCertificateFailure, watchExpiry } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
 import { type Cluster, configError } from './cluster-options.js'
 import type { OpenContext } from './embedded/opening.js'
 import { accessOf } from './peer-discovery.js'
@@ -72,12 +72,12 @@ async function explained(error: unknown, cluster: Cluster | null): Promise<unkno
   const failures = await Promise.all(
     peers.map(({ name, address }) =>
       port.getMembers(address, PROBE_TIMEOUT_MS).then(
-        () => '',
-        (cause: unknown) => `${name}: ${messageOf(cause)}`,
+        () => null,
+        (failure: unknown) => (failure instanceof Error && isCertificateFailure(failure.cause) ? `${name}: ${failure.message}` : null),
       ),
     ),
   )
-  const reasons = [...failures, expiryNotice(cluster.certificates.current, Date.now()) ?? ''].filter((text) => text.includes('certificate'))
+  const reasons = [...failures, expiryNotice(cluster.certificates.current, Date.now())].filter((text) => text !== null)
   return reasons.length === 0
     ? error
     : new BalsaError('DEADLINE', [error.message, ...reasons].join('; '), { hint: error.hint, cause: error })

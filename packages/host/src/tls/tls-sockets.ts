@@ -131,6 +131,13 @@ function certificateGate(
   }
 }
 
+/** The revocation list or an allow list has rejected the server's certificate. */
+class RejectedCertificateError extends Error {}
+
+/** Whether a socket failed over either side's certificate. OpenSSL and Node.js have dozens of codes for that, so their text decides. */
+export const isCertificateFailure = (error: unknown): boolean =>
+  error instanceof RejectedCertificateError || messageOf(error).includes('certificate')
+
 /** Implements `Connect` with TLS. The server's certificate must be valid for `name`. */
 function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, gate: Gate, onReady: () => void): TLSSocket {
   // RFC 6066, section 3: a server name is not an IP address and has no trailing dot.
@@ -138,7 +145,7 @@ function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, gat
   const socket = connect({ host, port, path, ...serverName, ...outgoingTlsOptions(tls) }, () => {
     const rejection = gate(socket)
     if (rejection === null) onReady()
-    else socket.destroy(new Error(rejection))
+    else socket.destroy(new RejectedCertificateError(rejection))
   })
   acceptSameNameCas(socket, tls.current)
   socket.setNoDelay(true)
