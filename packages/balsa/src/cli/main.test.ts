@@ -9,6 +9,8 @@ import { connect } from '../connect.js'
 import { type MemberCluster, readyCluster } from '../local-cluster.test-support.js'
 import { run } from './cli.test-support.js'
 import { VERSION } from './version.js'
+import { GrpcCode } from '@balsa/proto/grpc-code'
+import { GrpcError } from '@balsa/server/grpc'
 
 const NO_CERTIFICATE = fileURLToPath(new URL('../../package.json', import.meta.url))
 
@@ -235,16 +237,20 @@ describe('endpoint defrag', () => {
     for (const { afterBytes } of rows) expect(afterBytes).toBeGreaterThan(0)
   })
 
-  it.each(['not enough free disk space to rewrite the data files', 'the data file was not copied: no room'])(
-    'gives a hint when a member lacks the disk space: %s',
-    async (message) => {
-      const refusal = new BalsaError('UNAVAILABLE', message)
-      const defragment = vi.spyOn(DiskBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
-      onTestFinished(() => defragment.mockRestore())
-      const { code, out, err } = await balsactl('endpoint', 'defrag', '-o', 'json')
-      expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(`${message}\nNext: .*free disk space`)])
-    },
-  )
+  // Members up to 0.5.0 sent this status without a hint.
+  const earlier = (text: string) => new GrpcError(GrpcCode.FAILED_PRECONDITION, `etcdserver: ${text}`)
+
+  it.each([
+    new BalsaError('UNAVAILABLE', 'a text that balsactl does not know'),
+    earlier('not enough free disk space to rewrite the data files'),
+    earlier('the data file was not copied: no room'),
+  ])('gives a hint when a member lacks the disk space: $message', async (refusal) => {
+    const { message } = refusal
+    const defragment = vi.spyOn(DiskBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
+    onTestFinished(() => defragment.mockRestore())
+    const { code, out, err } = await balsactl('endpoint', 'defrag', '-o', 'json')
+    expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(`${message}\nNext: .*free disk space`)])
+  })
 
   it('reports an unreachable endpoint and continues with the others', async () => {
     const [closed = 0] = await freePorts(1)

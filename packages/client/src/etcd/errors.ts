@@ -76,7 +76,7 @@ export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boo
   // etcd may apply a write and still report NO_SPACE, if that write exceeds the quota. So a write's outcome is unknown.
   if (message === NO_SPACE) return changes ? unknown(text, new BalsaError('NO_SPACE', text)) : new BalsaError('NO_SPACE', text)
   const refusal = REFUSALS.get(code)
-  if (refusal !== undefined) return new BalsaError(refusal, text)
+  if (refusal !== undefined) return new BalsaError(refusal, text, { hint: status.hint })
   if (code === GrpcCode.RESOURCE_EXHAUSTED && message.startsWith('grpc: received message larger than max'))
     return new BalsaError('TOO_LARGE', text)
   if (changes) return unknown(text)

@@ -7,6 +7,8 @@ export interface GrpcStatus {
   readonly message: string
   /** True if the server certainly did not process the call. */
   readonly unprocessed: boolean
+  /** What to do next, if the server is a Balsa member and has sent advice. */
+  readonly hint?: string
 }
 
 /** Returns the status in a response's trailers, or null if they have none. */
@@ -14,7 +16,9 @@ export function statusOf(fields: HeaderFields): GrpcStatus | null {
   const text = fields['grpc-status']
   if (text === undefined) return null
   const code = /^\d{1,3}$/.test(text) ? Number(text) : GrpcCode.UNKNOWN
-  return { code, message: decodeMessage(fields['grpc-message'] ?? ''), unprocessed: false }
+  const status = { code, message: decodeMessage(fields['grpc-message'] ?? ''), unprocessed: false }
+  const hint = fields['balsa-hint']
+  return hint === undefined ? status : { ...status, hint: decodeMessage(hint) }
 }
 
 /** Derives a status from a response that is not gRPC. See gRPC's "HTTP to gRPC Status Code Mapping". */

@@ -5,6 +5,7 @@ import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions, writtenEndpoints } from '../options.js'
 import { listing } from '../output.js'
 import { httpGet } from '../../http-get.js'
+import { withDefragmentHint } from '../../legacy/defragment-hint.js'
 import { withStatusLine } from '../status-line.js'
 import { withCalls } from '../store.js'
 import { describeError, exitCodeOf } from '../text.js'
@@ -32,14 +33,6 @@ async function requireListener(endpoint: string, options: CommonOptions): Promis
   }
 }
 
-/** Adds the hint about disk space to a failed defragmentation, because gRPC errors do not carry the member's hint. */
-function withHint(error: BalsaError): BalsaError {
-  // The second text is that of releases 0.1 and 0.2.
-  if (!/to rewrite the data files|the data file was not copied/.test(error.message)) return error
-  const hint = 'the member is unchanged; free disk space (enlarge the disk, or delete keys and compact), then run this again'
-  return new BalsaError(error.code, error.message, { cause: error, hint })
-}
-
 async function defragment(endpoint: string, options: CommonOptions): Promise<Defragmented> {
   await requireListener(endpoint, options)
   return withCalls({ ...options, endpoints: [endpoint] }, async (client) => {
@@ -64,7 +57,10 @@ export async function endpointDefrag(flags: CommonFlags, io: Io): Promise<ExitCo
       if (!(error instanceof BalsaError)) throw error
       // Report the failure and continue with the other endpoints.
       io.err(
-        describeError(withHint(error), { command: 'endpoint defrag', endpoints: writtenEndpoints({ ...options, endpoints: [endpoint] }) }),
+        describeError(withDefragmentHint(error), {
+          command: 'endpoint defrag',
+          endpoints: writtenEndpoints({ ...options, endpoints: [endpoint] }),
+        }),
       )
       code = exitCodeOf(error)
     }

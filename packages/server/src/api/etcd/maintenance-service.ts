@@ -29,6 +29,9 @@ import { resultOf } from './range.js'
 import { ETCD_API_VERSION } from './version.js'
 import { writeBackup } from '../../base/backup-file.js'
 
+/** Sent in a trailer, which etcd's own clients ignore. It is printable ASCII, so it needs no percent-encoding. */
+const DEFRAGMENT_HINT = 'the member is unchanged; free disk space (enlarge the disk, or delete keys and compact), then run this again'
+
 const QUOTA_POLL_MS = 50
 const QUOTA_POLLS = 24
 
@@ -99,7 +102,7 @@ export class MaintenanceService {
     } catch (error) {
       // Report FAILED_PRECONDITION instead of UNAVAILABLE, because clients should not retry until there is free space.
       if (error instanceof BalsaError && error.code === 'UNAVAILABLE')
-        throw new GrpcError(GrpcCode.FAILED_PRECONDITION, `etcdserver: ${error.message}`)
+        throw new GrpcError(GrpcCode.FAILED_PRECONDITION, `etcdserver: ${error.message}`, [['balsa-hint', DEFRAGMENT_HINT]])
       throw statusOfError(error)
     }
     return {}
