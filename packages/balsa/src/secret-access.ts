@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto'
 import type { ClientOptions } from '@balsa/client'
 import { crc32, formatAddress, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
 import { type Connect, OtherTokenError, pskClientConnect, tokenIdOf } from '@balsa/host/internal'
-import { BalsaError, type Dialer, type Member } from '@balsa/raft'
+import { BalsaError, type Connection, type Dialer, type Member } from '@balsa/raft'
 import { type ClusterOptions, configError, readMembers } from './cluster-options.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 
@@ -50,7 +50,8 @@ export class SecretAccess {
     return {
       dial: (endpoint, handlers) => {
         let hasResponded = false
-        return dialer.dial(endpoint, {
+        let hasGivenUp = false
+        const connection = dialer.dial(endpoint, {
           onOpen: () => handlers.onOpen(),
           onData: (bytes) => {
             if (!hasResponded) this.#failures.delete(endpoint)
@@ -58,14 +59,28 @@ export class SecretAccess {
             handlers.onData(bytes)
           },
           onClose: (reason) => {
-            if (!hasResponded) this.#failures.set(endpoint, reason === 'closed by this side' ? 'no response' : reason)
+            if (!hasResponded) this.#failures.set(endpoint, hasGivenUp ? 'no response' : reason)
             handlers.onClose(reason)
           },
         })
+        return observingClose(connection, () => (hasGivenUp = true))
       },
     }
   }
 }
+
+/** Calls `onClosing` when this side closes the connection. */
+const observingClose = (connection: Connection, onClosing: () => void): Connection => ({
+  write: (bytes) => connection.write(bytes),
+  get bufferedBytes() {
+    return connection.bufferedBytes
+  },
+  skipAddress: () => connection.skipAddress?.() ?? false,
+  close() {
+    onClosing()
+    connection.close()
+  },
+})
 
 /** Warns once for each address. The client goes on to the other members, so nothing else would show the mistake. */
 function warningOfOtherTokens(connect: Connect, warn: (message: string) => void): Connect {

@@ -118,7 +118,7 @@ export class ClientEndpoint {
   }
 
   #createClusterView(): ClusterView {
-    const { clock, machine } = this.#parts
+    const { clock, machine, replica } = this.#parts
     return new ClusterView({
       clock,
       status: () => this.#service.status(),
@@ -127,6 +127,7 @@ export class ClientEndpoint {
       divergence: () => this.#service.divergence,
       local: (request, call) => this.#service.admin(request, call),
       peers: this.#service.peers,
+      isConnected: (id) => replica.peerVersion(id) !== null,
     })
   }
 

@@ -65,6 +65,7 @@ describe('ClusterView', () => {
       stats: () => ({ noSpace: true, alarms: [] }),
       divergence: () => null,
       local: (): Promise<AdminAnswer> => Promise.reject(new BalsaError('NOT_LEADER', 'it does not lead')),
+      isConnected: (id) => id !== 2,
       peers: {
         status: (id) => {
           counts.asked++
@@ -82,6 +83,12 @@ describe('ClusterView', () => {
     expect(members.map(({ error }) => error)).toEqual([null, 'a different member responds at c:2', 'no response within 1 s', null])
     expect(members.map(({ toLeader }) => toLeader)).toEqual([null, null, null, null])
     expect(alarms).toEqual([{ kind: 'full', member: 'n2', byHand: false }])
+  })
+
+  it('names a missing connection whatever the error says, and only if there is none', async () => {
+    const unavailable = () => Promise.reject(new BalsaError('UNAVAILABLE', 'its disk is not connected'))
+    const { members } = await view({ 'c:2': unavailable, 'c:3': unavailable }).watched.report()
+    expect(members.slice(1, 3).map(({ error }) => error)).toEqual(['no connection to its peer port', 'its disk is not connected'])
   })
 
   it('queries each member only once for concurrent report requests', async () => {

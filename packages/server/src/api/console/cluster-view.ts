@@ -14,7 +14,7 @@ import type {
   MemberSummary,
   MembersView,
 } from '@balsa/kv'
-import { asMemberId, BalsaError, type Clock } from '@balsa/raft'
+import { asMemberId, BalsaError, type Clock, type MemberId } from '@balsa/raft'
 import { allAlarms, type Divergence, type PeerClient, type Readiness, type RoutedCallOptions } from '@balsa/service'
 import { formatId } from '../../base/ids.js'
 
@@ -59,6 +59,8 @@ export interface ClusterViewOptions {
   /** Runs an admin call on this member. */
   readonly local: (request: AdminRequest, options: RoutedCallOptions) => Promise<AdminAnswer>
   readonly peers: Pick<PeerClient, 'status' | 'admin'>
+  /** Whether this member has a connection to the other's peer port. */
+  readonly isConnected: (id: MemberId) => boolean
 }
 
 /** The query timeout. A member that takes longer is shown as unresponsive. */
@@ -117,7 +119,7 @@ export class ClusterView {
       if (status.memberId !== id) return { ...known, status: null, error: `a different member responds at ${clientAddress}` }
       return { ...known, status: reportedStatus(status), error: null }
     } catch (error) {
-      return { ...known, status: null, error: reasonOf(error, clientAddress) }
+      return { ...known, status: null, error: reasonOf(error, clientAddress, this.#options.isConnected(asMemberId(id))) }
     }
   }
 
@@ -153,10 +155,10 @@ function toLeaderOf(row: MemberDetail | undefined): MemberReport['toLeader'] {
 }
 
 /** Describes why a member could not be queried. Rethrows anything that is not a BalsaError. */
-function reasonOf(error: unknown, address: string): string {
+function reasonOf(error: unknown, address: string, isConnected: boolean): string {
   if (!(error instanceof BalsaError)) throw error
   if (error.code === 'DEADLINE' || error.code === 'OUTCOME_UNKNOWN') return `no response within ${TIMEOUT_MS / 1000} s`
-  if (error.message.endsWith('not connected')) return 'no connection to its peer port'
   if (error.message.includes('ECONNREFUSED')) return 'connection refused'
+  if (error.code === 'UNAVAILABLE' && !isConnected) return 'no connection to its peer port'
   return error.message.replace(`${address}: `, '')
 }

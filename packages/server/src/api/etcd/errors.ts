@@ -71,11 +71,30 @@ export const ETCD_ERRORS = {
 
 export type EtcdErrorName = keyof typeof ETCD_ERRORS
 
+/** One of ETCD_ERRORS with exactly etcd's text. */
+class PlainEtcdError extends GrpcError {
+  readonly #etcdName: EtcdErrorName
+
+  constructor(name: EtcdErrorName) {
+    const [code, message] = ETCD_ERRORS[name]
+    super(code, message)
+    this.#etcdName = name
+  }
+
+  get etcdName(): EtcdErrorName {
+    return this.#etcdName
+  }
+}
+
 /** Creates an etcd error. Pass `limit` only for limits that etcd lacks, because etcd's clients compare the whole message. */
 export function etcdError(name: EtcdErrorName, limit?: string): GrpcError {
   const [code, message] = ETCD_ERRORS[name]
-  return new GrpcError(code, limit === undefined ? message : `${message} (${limit})`)
+  return limit === undefined ? new PlainEtcdError(name) : new GrpcError(code, `${message} (${limit})`)
 }
+
+/** Whether `status` is the etcd error `name`, and names no limit. */
+export const isPlainEtcdError = (status: GrpcError, name: EtcdErrorName): boolean =>
+  status instanceof PlainEtcdError && status.etcdName === name
 
 /** The etcd error for each Balsa error code. */
 const NAMES: Partial<Record<ErrorCode, EtcdErrorName>> = {

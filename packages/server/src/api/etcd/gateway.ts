@@ -12,7 +12,7 @@ import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { parseGrpcTimeout } from '../../transport/grpc/timeout.js'
 import { addressOf, hasSecret } from '../../base/remote.js'
 import { type BidiEndpoint, EncodedAnswer, type Endpoint, type ServerStreamEndpoint, type Sink, type UnaryEndpoint } from './endpoint.js'
-import { etcdError, statusOfError } from './errors.js'
+import { etcdError, isPlainEtcdError, statusOfError } from './errors.js'
 import { JsonSplitter } from './json-stream.js'
 
 /** The limit for a request body: gRPC's 2 MiB, plus room for base64. */
@@ -169,7 +169,7 @@ export class Gateway {
     ]).catch((error: unknown) => {
       // Name the limit in the error: the member caps --max-request-bytes at LARGE_REQUEST_BYTES, whereas etcd has no such cap.
       const isAtLimit = this.#isAtHighestLimit && body.length > LARGE_REQUEST_BYTES
-      const isUnexplained = isAtLimit && statusOfError(error).message === etcdError('requestTooLarge').message
+      const isUnexplained = isAtLimit && isPlainEtcdError(statusOfError(error), 'requestTooLarge')
       throw isUnexplained ? etcdError('requestTooLarge', `the limit is ${LARGE_REQUEST_BYTES} bytes of keys and values`) : error
     })
     if (!(found instanceof EncodedAnswer)) return this.#write(toJsonPieces(type, [found]), call, response)
