@@ -60,7 +60,7 @@ function putGuard(layout: Layout, path: string, id: string, record: JobRecord, o
   return { type: 'put', key: layout.key(path), value: id, ttlMs }
 }
 
-/** Returns operations that enqueue the job and take its keys, whoever has them. */
+/** Returns operations that enqueue the job and take its keys, even if another job has them. */
 export function takeKeys(layout: Layout, job: NewJob): Operation[] {
   const { id, once, record } = job
   const take = (path: string): Operation => {
