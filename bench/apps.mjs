@@ -9,12 +9,13 @@
  *   --only LIST    workloads, such as put:1,lock:32 (name:callers in each process); mixed is gets with 10 % puts, on 100,000 expiring keys;
  *                  limit counts in a window, session reads and renews a session, and message publishes to all three processes;
  *                  busy updates one shared key and one other in a transaction
- *   --sides LIST   any of openStore, connect, etcd, durable (Valkey) and default (Valkey); the first is compared with the others
+ *   --sides LIST   any of openStore, connect, raft, etcd, durable (Valkey) and default (Valkey); the first is compared with the others;
+ *                  raft is a Replica with an empty state machine, and runs only put and get
  *   --clients N    add a side whose three members only serve N clients with the secret, which three more processes share;
  *                  its callers are per client, so compare put:1 with --clients 50 to put:17 without
  *   --beside DIR   add the openStore of another built checkout as a side
  *   --rounds N     measurements of 1.5 s for each workload and side (3)
- *   --warm-up N    seconds of warm-up for each workload and side (10)
+ *   --warm-up N    seconds of warm-up for each concurrent workload and side (10); a single caller warms up for 10,000 calls
  */
 import { execFileSync, fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -28,15 +29,18 @@ import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
 import { median, summary, withRange } from './load/median.mjs'
 import { ETCD, startEtcd } from './load/servers.mjs'
 import { startValkey, VALKEY } from './load/valkey.mjs'
+import { SEQUENTIAL_WARM_UP_CALLS } from './load/warm-up.mjs'
 
 /** @import { App, Load } from './load/app-calls.mjs' */
 /** @typedef {{ name: string, isBalsa: boolean, apps: import('node:child_process').ChildProcess[] }} Side */
 
 const ALL = 'put:1,put:32,get:1,get:32,ttl:32,lock:1,lock:32,mixed:32,busy:32,mirror:1'
 const OF_ADAPTERS = 'limit:32,session:32,message:32'
-const SIDES = 'openStore,connect,etcd,durable,default'
+const SIDES = 'openStore,connect,raft,etcd,durable,default'
 const CLIENTS = ['etcd3@1.1.2', 'ioredis@6.2.0']
 const TURN_SECONDS = 1.5
+/** A warm-up by calls is split into this many turns. */
+const WARM_UP_TURNS = 5
 const IDS = ['a', 'b', 'c']
 
 const flags = readFlags(import.meta.url, {
@@ -55,8 +59,14 @@ const [workloads, names] = [(flags.only ?? defaults).split(','), flags.sides.spl
 if (!workloads.every((workload) => /^(put|get|ttl|lock|mixed|busy|mirror|limit|session|message):[1-9]\d*$/.test(workload)))
   refuse(`--only takes workloads such as ${ALL},${OF_ADAPTERS}`)
 if (!names.every((name) => SIDES.split(',').includes(name))) refuse(`--sides takes some of ${SIDES}`)
+if (names[0] === 'raft' && !workloads.every(isForRaft)) refuse('raft runs only put and get: name those with --only, or another side first')
 if (names.includes('etcd')) printVersion(ETCD, 'ETCD_BIN')
 if (names.includes('durable') || names.includes('default')) printVersion(VALKEY, 'VALKEY_BIN')
+
+/** @param {string} workload */
+function isForRaft(workload) {
+  return /^(put|get):/.test(workload)
+}
 
 /** @param {string} program @param {string} setting */
 function printVersion(program, setting) {
@@ -68,7 +78,7 @@ function printVersion(program, setting) {
 }
 
 const clients = join(root, 'node_modules/.cache/balsa-bench')
-if (names.some((name) => name !== 'openStore' && name !== 'connect')) {
+if (names.some((name) => ['etcd', 'durable', 'default'].includes(name))) {
   await mkdir(clients, { recursive: true })
   execFileSync('npm', ['install', '--prefix', clients, '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund', ...CLIENTS])
 }
@@ -82,10 +92,11 @@ const freeMembers = async () => Object.fromEntries((await freePorts(IDS.length))
 
 /** Starts a setup's servers, and returns its applications' options. @param {string} name @returns {Promise<Omit<App, 'number'>[]>} */
 async function deploy(name) {
-  if (name === 'openStore' || name === 'beside') {
+  if (name === 'openStore' || name === 'beside' || name === 'raft') {
     const members = await freeMembers()
     const from = name === 'beside' ? resolve(flags.beside ?? '') : root
-    return IDS.map((id) => ({ client: 'balsa', from, options: { dataDir: join(directory, `${name}-${id}`), id, members } }))
+    const client = name === 'raft' ? 'raft' : 'balsa'
+    return IDS.map((id) => ({ client, from, options: { dataDir: join(directory, `${name}-${id}`), id, members } }))
   }
   if (name === 'clients') {
     const [members, secret] = [await freeMembers(), randomUUID()]
@@ -140,23 +151,43 @@ async function turn({ apps }, load) {
   return { rate: sum('rate'), cpuUs: sum('cpuUs') / sum('calls'), memoryMiB: sum('rss') / apps.length / 2 ** 20 }
 }
 
-/** Prints a row, and returns the first setup's rate divided by each other's. @param {readonly Side[]} sides @param {string} workload */
-async function measure(sides, workload) {
+/** @param {Side} side @param {string} workload @returns {Load} */
+function loadOf({ isBalsa }, workload) {
   const [work = '', callers] = workload.split(':')
   // etcd and Valkey have no equivalent of Balsa's in-process mirror, so they run their fastest alternative: concurrent gets.
-  const loadOf = (/** @type {Side} */ { isBalsa }, seconds = TURN_SECONDS) =>
-    work === 'mirror' && !isBalsa ? { work: 'get', callers: 32, seconds } : { work, callers: Number(callers), seconds }
-  // Warm up in rotation too. Otherwise the first side idles, and gives back its memory, while all others warm up.
-  for (let seconds = 0; seconds < warmUpSeconds; seconds += TURN_SECONDS) for (const side of sides) await turn(side, loadOf(side))
-  const turns = sides.map(() => /** @type {Awaited<ReturnType<typeof turn>>[]} */ ([]))
-  for (let round = 0; round < rounds; round++) for (const [at, side] of sides.entries()) turns[at]?.push(await turn(side, loadOf(side)))
+  if (work === 'mirror' && !isBalsa) return { work: 'get', callers: 32, seconds: TURN_SECONDS }
+  return { work, callers: Number(callers), seconds: TURN_SECONDS }
+}
+
+/**
+ * Warms up in rotation. Otherwise the first side idles, and gives back its memory, while all others warm up.
+ * @param {readonly Side[]} sides @param {string} workload
+ */
+async function warmUp(sides, workload) {
+  const isSequential = workload.endsWith(':1') && workload !== 'mirror:1'
+  const length = isSequential ? { seconds: 0, calls: SEQUENTIAL_WARM_UP_CALLS / WARM_UP_TURNS } : {}
+  const turns = isSequential ? WARM_UP_TURNS : Math.ceil(warmUpSeconds / TURN_SECONDS)
+  for (let done = 0; done < turns; done++) for (const side of sides) await turn(side, { ...loadOf(side, workload), ...length })
+}
+
+/**
+ * Prints a row, and returns the first setup's rate divided by each other's, or null for one that lacks the workload.
+ * @param {readonly Side[]} sides @param {string} workload
+ */
+async function measure(sides, workload) {
+  const able = sides.filter(({ name }) => name !== 'raft' || isForRaft(workload))
+  await warmUp(able, workload)
+  const reports = new Map(able.map((side) => [side, /** @type {Awaited<ReturnType<typeof turn>>[]} */ ([])]))
+  for (let round = 0; round < rounds; round++) for (const side of able) reports.get(side)?.push(await turn(side, loadOf(side, workload)))
+  const turns = sides.map((side) => reports.get(side))
   const [first = [], ...others] = turns
-  const ratios = others.map((other) => other.map(({ rate }, round) => (first[round]?.rate ?? 0) / rate))
-  const rates = turns.map((each) => median(each.map(({ rate }) => rate)).toFixed(0))
-  const cpu = turns.map((each) => median(each.map(({ cpuUs }) => cpuUs)).toPrecision(4)).join(' / ')
-  const memory = turns.map((each) => median(each.map(({ memoryMiB }) => memoryMiB)).toFixed(0)).join(' / ')
-  console.log(`| ${[workload, ...rates, ...ratios.map(withRange), cpu, memory].join(' | ')} |`)
-  return ratios.map(median)
+  const ratios = others.map((other) => other?.map(({ rate }, round) => (first[round]?.rate ?? 0) / rate))
+  /** @param {'rate' | 'cpuUs' | 'memoryMiB'} figure @param {number} digits */
+  const medians = (figure, digits) => turns.map((each) => (each ? median(each.map((report) => report[figure])).toFixed(digits) : '-'))
+  const compared = ratios.map((each) => (each ? withRange(each) : '-'))
+  const costs = [medians('cpuUs', 1).join(' / '), medians('memoryMiB', 0).join(' / ')]
+  console.log(`| ${[workload, ...medians('rate', 0), ...compared, ...costs].join(' | ')} |`)
+  return ratios.map((each) => (each ? median(each) : null))
 }
 
 try {
@@ -167,14 +198,15 @@ try {
   const pairs = sides.slice(1).map(({ name }) => `${names[0]} / ${name}`)
   const columns = ['calls/s', ...sides.map(({ name }) => name), ...pairs, 'CPU of the applications, µs per call', 'resident MiB of each']
   console.log(`| ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length)}`)
-  /** @type {number[][]} */
+  /** @type {(number | null)[][]} */
   const rows = []
   for (const workload of workloads) {
     const ratios = await measure(sides, workload)
     if (!/^(mirror|mixed|busy|limit|session|message)/.test(workload)) rows.push(ratios)
   }
-  for (const [at, pair] of rows.length === 0 ? [] : pairs.entries()) {
-    console.log(`${pair}, over put, get, ttl and lock: ${summary(rows.map((row) => row[at] ?? Number.NaN))}`)
+  for (const [at, pair] of pairs.entries()) {
+    const ratios = rows.flatMap((row) => row[at] ?? [])
+    if (ratios.length > 0) console.log(`${pair}, over its put, get, ttl and lock workloads: ${summary(ratios)}`)
   }
 } finally {
   for (const close of closers) await close()

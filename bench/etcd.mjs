@@ -4,7 +4,7 @@
  *
  * Compares Balsa with etcd in a realistic deployment: default settings, mutual TLS, a filled store, and etcd's Go client balanced over
  * all members. One cluster is paused while the other is measured. A workload's first 3 s are reported separately. Both clusters then
- * warm up until 20 s have passed: V8 compiles for that long, and etcd also gets faster.
+ * warm up until 20 s have passed: V8 compiles for that long, and etcd also gets faster. A single caller warms up for 10,000 calls instead.
  * Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
  *
  *   --members N    members in each cluster (3)
@@ -22,6 +22,7 @@ import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
 import { deployCluster, prepareLoad } from './load/deployed-cluster.mjs'
 import { median, summary, withRange } from './load/median.mjs'
 import { ETCD } from './load/servers.mjs'
+import { SEQUENTIAL_WARM_UP_CALLS } from './load/warm-up.mjs'
 
 /** @import { Turn } from './load/deployed-cluster.mjs' */
 
@@ -79,7 +80,8 @@ const turn = (cluster, name) => alone(cluster, () => cluster.load(name, TURN_SEC
 /** @param {string} name */
 async function measure(name) {
   const coldRatio = (await turn(balsa, name)).rate / (await turn(other, name)).rate
-  for (const cluster of [balsa, other]) await alone(cluster, () => cluster.load(name, WARM_UP_SECONDS - TURN_SECONDS))
+  const [seconds, calls] = name.endsWith(':1') ? [0, SEQUENTIAL_WARM_UP_CALLS] : [WARM_UP_SECONDS - TURN_SECONDS, 0]
+  for (const cluster of [balsa, other]) await alone(cluster, () => cluster.load(name, seconds, calls))
   /** @type {[Turn, Turn][]} */
   const turns = []
   for (let round = 0; round < rounds; round++) turns.push([await turn(balsa, name), await turn(other, name)])

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * @typedef {{ client: 'balsa' | 'etcd' | 'valkey', from: string, number: number, options: any, stores?: number }} App
+ * @typedef {{ client: 'balsa' | 'raft' | 'etcd' | 'valkey', from: string, number: number, options: any, stores?: number }} App
  *   `from` is where the client resolves, and `stores` is how many clients this process opens
- * @typedef {{ work: string, callers: number, seconds: number }} Load
+ * @typedef {{ work: string, callers: number, seconds: number, calls?: number }} Load It runs until it has reached both `seconds` and `calls`
  * @typedef {Record<string, (key: string) => unknown>} Calls
  */
 
@@ -54,6 +54,19 @@ async function balsaCalls() {
     ttl: (key) => store.put(key, VALUE, { ttlMs: HOUR_MS }),
     lock: async (key) => (await store.lock(key, { ttlMs: LOCK_MS })).release(),
   }
+}
+
+/** Raft alone: a replica on the application's thread, whose state machine keeps nothing. @returns {Promise<Calls>} */
+async function raftCalls() {
+  const stateMachine = {
+    apply: (/** @type {unknown[]} */ batch) => batch.map(() => null),
+    query: () => null,
+    async *snapshot() {},
+    restore: async () => undefined,
+  }
+  const replica = await load('balsa').Replica.open({ ...options, stateMachine, forwarding: true, busyPolling: false })
+  await replica.waitFor('leader-known')
+  return { put: (key) => replica.propose(Buffer.from(key + VALUE)), get: (key) => replica.read(key) }
 }
 
 /** @returns {Promise<Calls>} */
@@ -156,7 +169,8 @@ async function valkeyCalls() {
   }
 }
 
-const clients = await Promise.all(Array.from({ length: stores }, { balsa: balsaCalls, etcd: etcdCalls, valkey: valkeyCalls }[client]))
+const open = { balsa: balsaCalls, raft: raftCalls, etcd: etcdCalls, valkey: valkeyCalls }[client]
+const clients = await Promise.all(Array.from({ length: stores }, open))
 const [calls = {}] = clients
 let next = 0
 const nextKey = (/** @type {string} */ prefix) => `${prefix}/${number}/${next++ % KEYS}`
@@ -203,7 +217,7 @@ for (const each of clients) {
 }
 
 /** @param {Load} load */
-async function timed({ work, callers, seconds }) {
+async function timed({ work, callers, seconds, calls: least = 0 }) {
   if (work === 'mixed') await fillSessions()
   if (work === 'session') await (ownSessions ??= logIn())
   if (work === 'message') await (subscription ??= calls['subscribe']?.(''))
@@ -212,7 +226,7 @@ async function timed({ work, callers, seconds }) {
   const [startMs, first, cpu] = [performance.now(), next, process.cpuUsage()]
   const caller = async (/** @type {Calls} */ own) => {
     const call = mirror === null ? own[work] : () => readMirror(mirror)
-    while (performance.now() - startMs < 1000 * seconds) await call?.(nextKey(prefix))
+    while (next - first < least || performance.now() - startMs < 1000 * seconds) await call?.(nextKey(prefix))
   }
   await Promise.all(clients.flatMap((own) => Array.from({ length: callers }, () => caller(own))))
   const { user, system } = process.cpuUsage(cpu)

@@ -75,11 +75,15 @@ export async function deployCluster({ name, command: [program = '', ...args], di
       for (const url of endpoints)
         await until(async () => (await execute('curl', [...curl, `${url}/health`], { cwd })).code === 0, { what: name, intervalMs: 200 })
     },
-    /** @param {string} workload `name:callers` @param {number} seconds @returns {Promise<Turn>} */
-    async load(workload, seconds) {
+    /**
+     * Runs a load until `seconds` have passed and each caller has made `calls`.
+     * @param {string} workload `name:callers` @param {number} seconds @returns {Promise<Turn>}
+     */
+    async load(workload, seconds, calls = 0) {
       const [work = '', callers = '1'] = workload.split(':')
       const before = cpuMs()
-      const flags = ['-e', endpoints.join(','), '-w', work, '-c', callers, '-s', String(seconds), '-k', String(keys), '-tls', '.']
+      const length = ['-s', String(seconds), '-n', String(calls)]
+      const flags = ['-e', endpoints.join(','), '-w', work, '-c', callers, ...length, '-k', String(keys), '-tls', '.']
       const { code, out, err } = await execute(join(cwd, 'load'), flags, { cwd, timeoutMs: 400_000 + 1000 * seconds })
       if (code !== 0) throw new Error(`${workload} failed on ${name}: ${err.slice(-1000)}`)
       const { ops, seconds: took, p99, errors } = JSON.parse(out)
