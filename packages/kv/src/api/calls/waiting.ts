@@ -11,51 +11,57 @@ export class Waiting {
   readonly #clock: Clock
   /** Created on first use, because a signal and its listeners are a large part of the cost of an uncontended lock. */
   #created: AbortController | null = null
+  #ended: { readonly reason: unknown } | null = null
   readonly #sources: (readonly [AbortSignal, () => void])[] = []
   readonly #timer: Timer | null
   #giveUpTimer: Timer | null = null
   /** Describes the wait in error messages. */
   what: string
+  /** Called when the wait ends. Unlike a listener, it needs no signal. */
+  onEnd: (() => void) | null = null
 
   constructor(clock: Clock, what: string, { signal, deadlineMs = Number.POSITIVE_INFINITY }: WaitingLimits) {
     this.#clock = clock
     this.what = what
     if (signal !== undefined) this.endWith(signal)
     this.#timer = Number.isFinite(deadlineMs)
-      ? clock.setTimer(deadlineMs, () => this.#controller.abort(new BalsaError('DEADLINE', `${this.what}: not within ${deadlineMs} ms`)))
+      ? clock.setTimer(deadlineMs, () => this.#end(new BalsaError('DEADLINE', `${this.what}: not within ${deadlineMs} ms`)))
       : null
   }
 
-  get #controller(): AbortController {
-    this.#created ??= new AbortController()
-    return this.#created
+  #end(reason: unknown): void {
+    if (this.#ended !== null) return
+    this.#ended = { reason }
+    this.onEnd?.()
+    this.#created?.abort(reason)
   }
 
   get isOver(): boolean {
-    return this.#created?.signal.aborted === true
+    return this.#ended !== null
   }
 
   /** The options for a call that should be aborted when this wait ends. They omit the signal if nothing can end the wait. */
   get callOptions(): { readonly signal?: AbortSignal } {
-    return this.#created === null && this.#sources.length === 0 && this.#timer === null && this.#giveUpTimer === null
-      ? {}
-      : { signal: this.signal }
+    const isEndless = this.#sources.length === 0 && this.#timer === null && this.#giveUpTimer === null
+    return isEndless && this.#created === null && !this.isOver ? {} : { signal: this.signal }
   }
 
   get signal(): AbortSignal {
-    return this.#controller.signal
+    this.#created ??= new AbortController()
+    if (this.#ended !== null) this.#created.abort(this.#ended.reason)
+    return this.#created.signal
   }
 
   /** Why the wait ended: ABORTED, DEADLINE or LEASE_LOST. */
   get error(): BalsaError {
-    const { reason } = this.signal
+    const reason = this.#ended?.reason
     if (reason instanceof BalsaError && (reason.code === 'DEADLINE' || reason.code === 'LEASE_LOST')) return reason
     return new BalsaError('ABORTED', `${this.what}: aborted`, { cause: reason })
   }
 
   /** Also ends the wait when this signal aborts. */
   endWith(signal: AbortSignal): void {
-    const end = (): void => this.#controller.abort(signal.reason)
+    const end = (): void => this.#end(signal.reason)
     if (signal.aborted) return end()
     onAbort(signal, end)
     this.#sources.push([signal, end])
@@ -63,7 +69,7 @@ export class Waiting {
 
   /** Ends the wait with DEADLINE after `ms`. Calling this again, for example after requeueing, does not extend the time. */
   giveUpAfter(ms: number, why: string): void {
-    const giveUp = (): void => this.#controller.abort(new BalsaError('DEADLINE', why))
+    const giveUp = (): void => this.#end(new BalsaError('DEADLINE', why))
     if (ms <= 0) giveUp()
     else if (Number.isFinite(ms)) this.#giveUpTimer ??= this.#clock.setTimer(ms, giveUp)
   }

@@ -90,7 +90,7 @@ export class Budget {
       waiting.close()
       throw waiting.error
     }
-    waiting.signal.addEventListener('abort', onEnd)
+    waiting.onEnd = onEnd
     return waiting
   }
 }
