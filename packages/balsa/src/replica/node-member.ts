@@ -10,6 +10,7 @@ import {
   type StoredIdentity,
 } from '@balsa/raft'
 import {
+  DEFAULT_MAX_PENDING_PROPOSALS,
   MemberNames,
   type MemberNetwork,
   type Obstacle,
@@ -90,6 +91,7 @@ async function planMember<Result, Query, Answer>(
   const token = cluster?.token ?? DEFAULT_IDENTITY.token
   const isNewCluster = place.members.length > 0 && (await findIdentity(ports.fileSystem, ports.directory, crc32)) === null
   let member: SupervisedReplica | null = null
+  let maxPendingProposals = DEFAULT_MAX_PENDING_PROPOSALS
   return {
     ...ports,
     ...place,
@@ -105,6 +107,7 @@ async function planMember<Result, Query, Answer>(
     checkDirectory: (configuration, stored) => requireToken(ports.directory, token, configuration, stored),
     open: async (context) => {
       const settings = options.settings()
+      maxPendingProposals = settings.limits?.maxPendingProposals ?? maxPendingProposals
       const core = { absenceMs: ABSENCE_MS, ...settings.core }
       const { replica } = await context.startReplica(
         { ...settings, core, addressOf: ({ clientAddress, address }) => clientAddress || address },
@@ -120,7 +123,8 @@ async function planMember<Result, Query, Answer>(
     },
     onStarted: (lifecycle, lock) => {
       const mayReopen = reopens || place.discovery?.findAgain !== undefined
-      member = new SupervisedReplica({ lifecycle, lock, metrics, reopens: mayReopen, deadlineMs, isClustered: cluster !== null })
+      const isClustered = cluster !== null
+      member = new SupervisedReplica({ lifecycle, lock, metrics, reopens: mayReopen, deadlineMs, isClustered, maxPendingProposals })
       return { member, stopped: lifecycle.stopped }
     },
   }

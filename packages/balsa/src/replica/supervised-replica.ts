@@ -24,11 +24,11 @@ interface Parts {
   readonly reopens: boolean
   readonly deadlineMs: number
   readonly isClustered: boolean
+  /** The replica's limit on pending commands, which also counts those that are held back. */
+  readonly maxPendingProposals: number
 }
 
 const POLL_MS = 50
-/** While commands are held back, at most this many are pending. The replica's own limit applies to those in flight. */
-const MAX_PENDING = 100_000
 
 export class SupervisedReplica {
   /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
@@ -37,13 +37,14 @@ export class SupervisedReplica {
   readonly #parts: Parts
   /** Registrations and settings to apply again to each reopened replica. */
   readonly #setups = new Map<unknown, (replica: Replica) => void>()
-  readonly #line = new ProposalLine(new NodeClock(), MAX_PENDING)
+  readonly #line: ProposalLine
   #current: Replica
   #fatal: BalsaError | null = null
 
   constructor(parts: Parts) {
     const { lifecycle, lock } = parts
     this.#parts = parts
+    this.#line = new ProposalLine(new NodeClock(), parts.maxPendingProposals)
     this.#current = lifecycle.front.replica
     this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
     const closed = lifecycle.stopped.then(async (error) => {

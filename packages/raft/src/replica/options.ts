@@ -103,9 +103,11 @@ export interface ResolvedReplicaOptions {
 
 const MIB = 1024 * 1024
 
+export const DEFAULT_MAX_PENDING_PROPOSALS = 100_000
+
 const DEFAULT_LIMITS: ReplicaLimits = {
   maxCommandBytes: MIB,
-  maxPendingProposals: 100_000,
+  maxPendingProposals: DEFAULT_MAX_PENDING_PROPOSALS,
   maxApplyEntries: 1024,
   maxApplyBytes: 4 * MIB,
   maxApplyMs: 2,
