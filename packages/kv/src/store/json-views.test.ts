@@ -125,6 +125,7 @@ it('lists a selection page by page, in both orders, without the keys of locks', 
     }
     const { revision } = await view.put('t', 0)
     expect(await view.page({ prefix: 'none/' })).toEqual({ entries: [], next: undefined, revision })
+    expect(await view.page({ prefix: 'u/' }, { limit: 2, after: null })).toEqual(await view.page({ prefix: 'u/' }, { limit: 2 }))
     expect((await store.json().page(undefined, { after: 'shop/u/d' })).entries).toEqual([['shop/v', 5]])
   }))
 

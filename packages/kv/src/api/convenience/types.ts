@@ -49,7 +49,7 @@ export interface PageOptions extends CallOptions {
   /** The maximum number of entries. Default 100. */
   readonly limit?: number | undefined
   /** Continue after this key: the `next` of the previous page. Whatever it is, the page stays within the selection. */
-  readonly after?: string | undefined
+  readonly after?: string | null | undefined
   /** The order of the keys. Default `ascending`. */
   readonly order?: SortOrder | undefined
   /** Read at this revision. Pass the first page's, so that all pages show one state. Default: the current one. */

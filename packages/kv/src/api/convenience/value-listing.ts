@@ -33,12 +33,15 @@ export async function* valueEntries(store: Namespace, selection: Selection, opti
 export async function pageOfValues(
   store: Namespace,
   selection: Selection,
-  options: PageOptions,
+  given: PageOptions,
 ): Promise<{ readonly entries: KeyValue[]; readonly next: string | undefined; readonly revision: number }> {
+  // `URLSearchParams.get` returns null for a request without a cursor.
+  const options = given?.after === null ? { ...given, after: '' } : given
   checkCall('page', options)
   const { limit = DEFAULT_PAGE_ENTRIES, after, order = 'ascending', revision = 0, ...call } = options
   toNumber(limit, 'limit', 1)
-  const rest = after === undefined || after === '' ? selection : selectionAfter(selection, toKey(after), order === 'descending')
+  const rest =
+    after === undefined || after === null || after === '' ? selection : selectionAfter(selection, toKey(after), order === 'descending')
   const found: KeyValue[] = []
   // One entry more than the limit tells whether there is a next page.
   if (rest !== null) for await (const entry of valueEntries(store, rest, { ...call, order, revision, limit: limit + 1 })) found.push(entry)
