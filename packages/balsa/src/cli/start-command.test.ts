@@ -22,3 +22,20 @@ it.each([
   for (const { code, out, err } of [restored, recovered])
     expect([code, /Warning: --insecure .* --peer-secret-file/.test(out)], out + err).toEqual([0, warns])
 })
+
+it('restore proposes client ports that no other member on the host uses', async () => {
+  const directory = await temporaryDirectory()
+  onTestFinished(() => rm(directory, { recursive: true, force: true }))
+  const file = join(directory, 'backup')
+  const store = await openStore({ dataDir: join(directory, 'source') })
+  await store.backup(file)
+  await store.close()
+
+  const cluster = '--initial-cluster=a=http://127.0.0.1:7001,b=http://127.0.0.1:7002,c=http://127.0.0.1:7003'
+  const ports = []
+  for (const name of ['a', 'b', 'c']) {
+    const { out } = await run(['snapshot', 'restore', file, `--data-dir=${join(directory, name)}`, `--name=${name}`, cluster])
+    ports.push(/--listen-client-urls \S+:(\d+)/.exec(out)?.[1])
+  }
+  expect(ports).toEqual(['7000', '6999', '6998'])
+})

@@ -8,7 +8,7 @@ import { syncName } from '../../restore/sync-name.js'
 import { etcdutlStatus } from '../etcdutl-status.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
-import { insecureWarning, startCommand } from '../membership.js'
+import { insecureWarning, startCommand, usualClientAddress } from '../membership.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { readSaved, type SavedSnapshot } from '../../restore/saved-snapshot.js'
@@ -205,7 +205,7 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
   if (saved.isReplicatedValue === true)
     return `${escapeControl(dataDir)} holds the restored value. Open it with replicate(), then start the other members.\n`
   const { initialCluster, initialAdvertisePeerUrls } = flags
-  const member = { name, address: members.find((one) => one.name === name)?.address ?? '', clientAddress: '' }
+  const member = { name, ...addressesOf(name, members) }
   const secure = [initialCluster, initialAdvertisePeerUrls].some((urls) => urls !== undefined && urls.search(HTTPS) >= 0)
   // The command repeats --initial-cluster, so that the member cannot bootstrap a cluster of its own if its directory is lost.
   const passed = Object.entries({
@@ -221,9 +221,17 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
     `${escapeControl(dataDir)} is member ${name} of the new cluster ${formatId(clusterId)} (${members.map((one) => one.name).join(', ')}), with ${textOf(path, saved)}` +
     `${revisionNote(saved, flags)}\n` +
     (warning === null ? '' : `Warning: ${warning}\n`) +
-    `${members.length > 1 ? 'Restore the same file on the other members, with the same cluster and revision flags. ' : ''}Then start it with its addresses:\n` +
+    (members.length > 1 ? 'Restore the same file on the other members, with the same cluster and revision flags. ' : '') +
+    'Then pass the directory to openStore as dataDir, or start balsad with its addresses:\n' +
     `  ${command}\n`
   )
+}
+
+/** Proposes a client address for each member in turn, so that members on one host get different ports. Returns this member's addresses. */
+function addressesOf(name: string, members: ServerConfig['members']): { readonly address: string; readonly clientAddress: string } {
+  const all = members.map((member) => ({ name: member.name, address: member.address, clientAddress: '' }))
+  for (const member of all.toSorted((a, b) => (a.name < b.name ? -1 : 1))) member.clientAddress = usualClientAddress(member.address, all)
+  return all.find((member) => member.name === name) ?? { address: '', clientAddress: '' }
 }
 
 function revisionNote({ head }: SavedSnapshot, flags: RestoreFlags): string {
