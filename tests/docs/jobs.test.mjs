@@ -71,6 +71,12 @@ test('the examples of workers, retries, schedules and operating in jobs.md', asy
   assert.deepEqual([(await hooks.counts()).dead, (await mail.counts()).waiting], [0, 0])
 })
 
+test('a postponed job runs again until it is ready', async (t) => {
+  let checks = 0
+  const { logged } = await example(t, codeOf('docs/jobs.md#postponing-a-job', 'js'), { isReady: () => ++checks === 8 })
+  assert.deepEqual(logged, ['ready at attempt 8'])
+})
+
 /** Runs a recipe with a new store and queue. @param {import('node:test').TestContext} t @param {string} code @param {object} scope */
 async function recipe(t, code, scope) {
   const store = await testStore({ now: 0 })

@@ -69,7 +69,7 @@ test('embed a cluster, enable TLS and authentication, back up and restore', asyn
   await startApps('node app.mjs a &', 7)
   await startApps('node app.mjs b & node app.mjs c &', 8, 9)
   const restored = JSON.parse(await run('ctl app get config/motd -o json'))
-  assert.deepEqual([restored.value, restored.revision > 1_000_000], ['bye', true])
+  assert.deepEqual([restored.value, restored.revision > 1_000_000_000], ['bye', true])
   assert.match(await run('ctl app put config/motd x || true'), /PERMISSION_DENIED/)
   await run('ctl root member list | grep -cE "voter|leader" # prints 3')
 })

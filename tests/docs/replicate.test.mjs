@@ -19,6 +19,15 @@ test('the shop of replicate.md sells its tea once, and reports it', async (t) =>
   assert.deepEqual(await logOf('b', unsold + codeOf('docs/replicate.md#reads-and-subscriptions', 'js')), [0, 1, 0])
 })
 
+test('a field that replicate.md renames keeps its value', async () => {
+  const code = codeOf('docs/replicate.md#migrations', 'js') + codeOf('docs/replicate.md#renaming-a-field', 'js')
+  const commands = { raise: (/** @type {{ price: number }} */ state) => (state.price += 1) }
+  const { third, renamed } = await evaluate(`${code}export { third, renamed }`, { commands })
+  const cluster = await testCluster({ size: 1, ...third })
+  await cluster.commands.raise()
+  assert.deepEqual(await (await cluster.deploy(renamed)).read(Object), { ...renamed.initial, cents: 501 })
+})
+
 test('the releases of replicate.md follow its three rules', async () => {
   const code = [
     codeOf('docs/replicate.md#adding-a-field', 'js'),
