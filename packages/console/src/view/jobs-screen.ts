@@ -1,6 +1,6 @@
 /** The jobs screen: queues, schedules and the selected queue's jobs. The URL fragment is `#jobs/NAMESPACE?key=QUEUE`. */
 import type { JobInfo } from '@balsa/kv'
-import { CRON_PREFIX, BytePrefix, Layout, QueueManager, type QueueSummary, summarize } from '@balsa/kv/internal'
+import { CRON_PREFIX, KeyPrefix, Layout, QueueManager, type QueueSummary, summarize } from '@balsa/kv/internal'
 import { addressOf } from '../address.js'
 import { formatCount, formatDuration, plural } from '../format.js'
 import { Refused } from '../gateway.js'
@@ -124,8 +124,8 @@ class JobsScreen implements Screen {
     void this.#load()
   }
 
-  get #prefix(): BytePrefix | null {
-    return this.#namespace === '' ? null : new BytePrefix(this.#namespace)
+  get #prefix(): KeyPrefix | null {
+    return this.#namespace === '' ? null : new KeyPrefix(this.#namespace)
   }
 
   #manager(): QueueManager {

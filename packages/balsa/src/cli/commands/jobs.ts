@@ -1,5 +1,5 @@
 import type { JobInfo } from '@balsa/kv'
-import { BytePrefix, Layout, QueueManager, type QueueSummary, summarize, type Transact } from '@balsa/kv/internal'
+import { KeyPrefix, Layout, QueueManager, type QueueSummary, summarize, type Transact } from '@balsa/kv/internal'
 import { escapeControl } from '@balsa/server'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
@@ -20,7 +20,7 @@ const timeText = (timeMs: number | null | undefined): string => {
   return Number.isNaN(date.getTime()) ? '' : date.toISOString().replace(/\.\d+Z$/, 'Z')
 }
 
-const namespaceOf = ({ namespace }: JobFlags): BytePrefix | null => (namespace === undefined ? null : new BytePrefix(namespace))
+const namespaceOf = ({ namespace }: JobFlags): KeyPrefix | null => (namespace === undefined ? null : new KeyPrefix(namespace))
 
 const withTransact = <T>(options: CommonOptions, work: (transact: Transact) => Promise<T>): Promise<T> =>
   withStore(options, (store) => work((transaction) => store.transaction(transaction)))

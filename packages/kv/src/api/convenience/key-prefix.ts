@@ -20,35 +20,27 @@ export function absolute(operation: Operation): Operation {
   return operation
 }
 
-/** Adds a prefix to a key, or strips it. The console's page needs only this part of a `KeyPrefix`. */
-export class BytePrefix {
-  protected readonly bytes: Uint8Array
+/** Adds a prefix to the keys of requests, and strips it from the keys of results. */
+export class KeyPrefix {
+  readonly #bytes: Uint8Array
+  readonly #end: Uint8Array | null
 
   constructor(prefix: BytesLike) {
-    this.bytes = toBytes(prefix, 'prefix')
+    this.#bytes = toBytes(prefix, 'prefix')
+    const { rangeEnd } = prefixRange(this.#bytes)
+    this.#end = isOpenEnd(rangeEnd) ? null : rangeEnd
   }
 
   join(name: BytesLike): Uint8Array {
     const bytes = toBytes(name, 'name')
-    const joined = new Uint8Array(this.bytes.length + bytes.length)
-    joined.set(this.bytes)
-    joined.set(bytes, this.bytes.length)
+    const joined = new Uint8Array(this.#bytes.length + bytes.length)
+    joined.set(this.#bytes)
+    joined.set(bytes, this.#bytes.length)
     return joined
   }
 
   strip(key: Uint8Array): Uint8Array {
-    return key.slice(this.bytes.length)
-  }
-}
-
-/** Adds a prefix to the keys of requests, and strips it from the keys of results. */
-export class KeyPrefix extends BytePrefix {
-  readonly #end: Uint8Array | null
-
-  constructor(prefix: BytesLike) {
-    super(prefix)
-    const { rangeEnd } = prefixRange(this.bytes)
-    this.#end = isOpenEnd(rangeEnd) ? null : rangeEnd
+    return key.slice(this.#bytes.length)
   }
 
   key(key: BytesLike): Uint8Array {
@@ -106,7 +98,7 @@ export class KeyPrefix extends BytePrefix {
 
   /** Returns the keys that are inside the prefix, with the prefix stripped. */
   keys(keys: readonly Uint8Array[]): Uint8Array[] {
-    const inside = keys.filter((key) => key.length > this.bytes.length && this.bytes.every((byte, at) => key[at] === byte))
+    const inside = keys.filter((key) => key.length > this.#bytes.length && this.#bytes.every((byte, at) => key[at] === byte))
     return inside.map((key) => this.strip(key))
   }
 }

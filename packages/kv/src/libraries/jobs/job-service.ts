@@ -77,7 +77,7 @@ export class JobService {
     return close()
   }
 
-  #queue<T>(layout: Layout<KeyPrefix>, options: QueueOptions): Queue<T> {
+  #queue<T>(layout: Layout, options: QueueOptions): Queue<T> {
     const environment = this.#environment
     checkJobCall('queue', options)
     const policy = policyOf('queue', options)
@@ -126,7 +126,7 @@ export class JobService {
     return worker
   }
 
-  #cron(layout: Layout<KeyPrefix>, pattern: string, options: CronOptions, handler: (tick: Tick) => unknown): Worker {
+  #cron(layout: Layout, pattern: string, options: CronOptions, handler: (tick: Tick) => unknown): Worker {
     const environment = this.#environment
     checkJobCall('cron', options)
     callbackOf('cron', 'the handler', handler)

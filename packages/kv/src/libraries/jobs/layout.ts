@@ -25,7 +25,7 @@
  * The one with the lowest name is valid, and workers drop the others.
  */
 import { toBytes } from '../../api/calls/selection.js'
-import type { BytePrefix } from '../../api/convenience/key-prefix.js'
+import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
 import type { BytesLike, Condition, KeyValue, Operation, OperationResult, Selection } from '../../api/store-types.js'
 
 export const ROOT = '_jobs/1/'
@@ -107,15 +107,15 @@ export interface TokenEntry {
 const decoder = new TextDecoder()
 
 /** Builds and parses the keys of one queue. A *path* is a key without the queue's prefix. */
-export class Layout<Prefix extends BytePrefix = BytePrefix> {
+export class Layout {
   readonly name: string
-  readonly namespace: Prefix | null
+  readonly namespace: KeyPrefix | null
   /** Identifies the queue: two layouts have the same id if they produce the same keys. */
   readonly id: string
   readonly #root: string
   readonly #rootBytes: number
 
-  constructor(name: string, namespace: Prefix | null) {
+  constructor(name: string, namespace: KeyPrefix | null) {
     this.name = name
     this.namespace = namespace
     this.#root = `${ROOT}${name}/`

@@ -1,6 +1,6 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
 import { invalid } from '../../api/calls/selection.js'
-import type { BytePrefix } from '../../api/convenience/key-prefix.js'
+import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
 import type { BytesLike, KeyValue, Operation, OperationResult, Selection, Transaction, TransactionOutcome } from '../../api/store-types.js'
 import { deadInfo, infoOf } from './job-info.js'
 import {
@@ -267,7 +267,7 @@ function checkId(id: string): string {
 
 export async function summarize(
   transact: Transact,
-  namespace: BytePrefix | null,
+  namespace: KeyPrefix | null,
   wallMs: () => number,
   limit = Infinity,
 ): Promise<QueueSummary[]> {

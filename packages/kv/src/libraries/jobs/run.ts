@@ -1,5 +1,4 @@
 import { BalsaError, type Timer } from '@balsa/raft'
-import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
 import { invalid } from '../../api/calls/selection.js'
 import { toTxn } from '../../api/calls/transactions.js'
 import { settledWithin } from '../../api/calls/waiting.js'
@@ -33,7 +32,7 @@ import type { Job } from './types.js'
 /** What a run needs from its worker. */
 export interface RunContext {
   readonly environment: JobEnvironment
-  readonly layout: Layout<KeyPrefix>
+  readonly layout: Layout
   readonly policy: Policy
   readonly heads: Heads
   readonly reporter: Reporter
@@ -440,7 +439,7 @@ export class Run {
   }
 }
 
-const isStored = (layout: Layout<KeyPrefix>, { id, createRevision }: HeadJob): Condition => ({
+const isStored = (layout: Layout, { id, createRevision }: HeadJob): Condition => ({
   key: layout.key(`job/${id}`),
   createRevision,
 })

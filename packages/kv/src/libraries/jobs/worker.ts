@@ -1,5 +1,4 @@
 import { BalsaError, invariant, type Timer } from '@balsa/raft'
-import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
 import { settledWithin } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/convenience/budget.js'
 import type { Condition, Operation, OperationResult } from '../../api/store-types.js'
@@ -77,7 +76,7 @@ const RETURN_MS = MAX_BACKOFF_MS + 1000
 /** Claims the tokens of one queue, runs their jobs, and recovers those of dead workers. */
 export class QueueWorker implements Worker {
   readonly stopped: Promise<BalsaError | null>
-  readonly layout: Layout<KeyPrefix>
+  readonly layout: Layout
   readonly #environment: JobEnvironment
   readonly #context: RunContext
   readonly #concurrency: number
@@ -98,13 +97,7 @@ export class QueueWorker implements Worker {
   #isPumpDue = false
   #onStopped: (error: BalsaError | null) => void = () => undefined
 
-  constructor(
-    environment: JobEnvironment,
-    layout: Layout<KeyPrefix>,
-    policy: Policy,
-    settings: WorkSettings,
-    handler: RunContext['handler'],
-  ) {
+  constructor(environment: JobEnvironment, layout: Layout, policy: Policy, settings: WorkSettings, handler: RunContext['handler']) {
     this.#environment = environment
     this.layout = layout
     this.#concurrency = Math.min(settings.concurrency, policy.limit)
