@@ -1,7 +1,6 @@
 import { invariant } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
-import { OrderedMap } from '../backend/ordered-map.js'
 import type { OutlineReader } from '../backend/sharing-batch.js'
 import { EventFlag, HistoryBlock } from './history-block.js'
 import { decodeHead } from './record.js'
@@ -28,8 +27,8 @@ export interface BlockSummary {
   names: BlockNames | null
 }
 
-const nameBytes = ({ names }: BlockSummary): number =>
-  names === null ? 0 : [...names.past, ...names.chains].reduce((bytes, { length }) => bytes + length, 0)
+const bytesOf = (keys: readonly ByteString[]): number => keys.reduce((bytes, { length }) => bytes + length, 0)
+const nameBytes = ({ names }: BlockSummary): number => (names === null ? 0 : bytesOf(names.past) + bytesOf(names.chains))
 
 function addNames(
   { past, chains }: BlockNames,
@@ -57,7 +56,9 @@ function namesIn(block: HistoryBlock, revision: number): BlockNames {
  * Those reads were a tenth of a busy follower's work. Blocks without a summary are read; the tables end up the same either way.
  */
 export class BlockSummaries {
-  readonly #finished = new OrderedMap<BlockSummary>()
+  /** Numbered consecutively from `#oldest`. Blocks are added in key order and removed oldest first, so they need no sorting. */
+  readonly #finished = new Map<number, BlockSummary>()
+  #oldest = 0
   #growing: BlockSummary | null = null
   #nameBytes = 0
   /** The newest block without a summary, or '' if there is none. */
@@ -74,18 +75,27 @@ export class BlockSummaries {
       ended.bytes = bytesBefore
       this.#nameBytes += nameBytes(ended)
       if (this.#nameBytes > MAX_NAME_BYTES) this.#dropNames(ended)
-      this.#finished.set(ended.key, ended)
-      if (this.#finished.size > MAX_SUMMARIES) this.#evictOldest()
+      this.#finished.set(this.#oldest + this.#finished.size, ended)
+      if (this.#finished.size > MAX_SUMMARIES) this.#newestUnsummarized = this.#takeOldest().key
     }
     this.#growing = { key, bytes: 0, lastRevision: 0, names: { past: [], chains: [] } }
   }
 
-  #evictOldest(): void {
-    for (const { key, value } of this.#finished.page('', null, false, 1)) {
-      this.#dropNames(value)
-      this.#finished.delete(key)
-      this.#newestUnsummarized = key
+  #takeOldest(): BlockSummary {
+    const oldest = this.#finished.get(this.#oldest) as BlockSummary
+    this.#finished.delete(this.#oldest++)
+    this.#dropNames(oldest)
+    return oldest
+  }
+
+  /** Returns the first cached summary at or after `from`. Compaction usually asks for the oldest, so the search starts there. */
+  #cachedFrom(from: ByteString): BlockSummary | undefined {
+    let [low, high] = [this.#oldest, this.#oldest + this.#finished.size]
+    for (let next = low; low < high; next = Math.floor((low + high) / 2)) {
+      if ((this.#finished.get(next) as BlockSummary).key < from) low = next + 1
+      else high = next
     }
+    return this.#finished.get(low)
   }
 
   #dropNames(summary: BlockSummary): void {
@@ -103,7 +113,7 @@ export class BlockSummaries {
 
   /** Returns the first block at or after `from`. The open block may be left out. */
   firstFrom(tables: TableReader, from: ByteString): BlockSummary | undefined {
-    if (this.#newestUnsummarized === '' || from > this.#newestUnsummarized) return this.#finished.page(from, null, false, 1)[0]?.value
+    if (this.#newestUnsummarized === '' || from > this.#newestUnsummarized) return this.#cachedFrom(from)
     const [key] = tables.keys('history', { from, to: null }, 1)
     if (key === undefined) return undefined
     const block = blockForNames(tables, key)
@@ -120,8 +130,7 @@ export class BlockSummaries {
     for (const name of chains) batch.delete('chains', name)
     batch.delete('history', key)
     if (key === this.#newestUnsummarized) this.#newestUnsummarized = ''
-    const summary = this.#finished.delete(key)
-    if (summary !== undefined) this.#nameBytes -= nameBytes(summary)
+    if (this.#cachedFrom(key)?.key === key) invariant(this.#takeOldest().key === key, 'history blocks are removed in order')
   }
 
   /** Removes the records superseded at or before `revision`. Returns the bytes freed. */
@@ -134,8 +143,8 @@ export class BlockSummaries {
     for (const name of namesIn(block, revision).chains) batch.delete('chains', name)
     batch.put('history', key, left)
     if (this.#growing?.key === key) this.#growing.names = null
-    const summary = this.#finished.get(key)
-    if (summary !== undefined) {
+    const summary = this.#cachedFrom(key)
+    if (summary?.key === key) {
       this.#dropNames(summary)
       summary.bytes = left.length
     }
