@@ -1,7 +1,8 @@
 # Three members on one host, for development:
 #
 #   echo "PEER_SECRET=$(openssl rand -hex 32)" > .env
-#   docker compose up --wait
+#   BALSA_INITIAL_CLUSTER_STATE=new docker compose up --wait   # only to create a new, empty cluster
+#   docker compose up --wait                                   # recreates the containers without that setting
 #
 # The client ports have no TLS, so they are published on the host's loopback only.
 name: balsa
@@ -21,6 +22,8 @@ x-environment: &environment
   BALSA_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   BALSA_LISTEN_PEER_URLS: http://0.0.0.0:2380
   BALSA_INITIAL_CLUSTER: n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380
+  # Store "new" in no file: members that have all lost their volumes would start an empty cluster.
+  BALSA_INITIAL_CLUSTER_STATE: ${BALSA_INITIAL_CLUSTER_STATE:-existing}
   BALSA_PEER_SECRET_FILE: /run/secrets/peer-secret
   BALSA_INSECURE: "true"
 

@@ -7,11 +7,11 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from '../../scripts/processes.mjs'
 import { codeOf } from '../docs/blocks.mjs'
-import { BALSACTL, BALSAD } from '../support/local-cluster.mjs'
+import { BALSAD } from '../support/local-cluster.mjs'
 import { packTarball } from '../support/tarball.mjs'
 import { installed } from './checks.mjs'
+import { runBalsad } from './containers/balsad.mjs'
 import { importBaseImage, installForImage, prepareBaseImage } from './containers/base-image.mjs'
 import { Engine, installEngine } from './containers/engine.mjs'
 import { applyManifests } from './containers/manifests.mjs'
@@ -74,29 +74,6 @@ async function runShop({ engine, checks, directory }) {
   } finally {
     await shell.attempt('docker compose down --remove-orphans --timeout 0')
   }
-}
-
-/** Starts deploy/compose.yaml in a copy of the repository. @param {Context} context */
-async function runBalsad({ engine, checks, directory }) {
-  const cwd = join(directory, 'clone')
-  const scratch = join(directory, 'global')
-  for (const path of [cwd, scratch]) mkdirSync(path)
-  const copy = `git -C '${root}' ls-files -z | tar -c -C '${root}' --null -T - | tar -x`
-  await installForImage(cwd, `${copy}; npm ci --ignore-scripts; rm -r node_modules`)
-  await installForImage(scratch, `npm install --global --prefix . --ignore-scripts '${await packTarball(scratch)}'`)
-  await importBaseImage(engine)
-  const { run: bash } = engine.shell(cwd)
-  const shell = (/** @type {string} */ script) => bash(`balsactl() { '${process.execPath}' '${BALSACTL}' "$@"; }\n${script}`)
-  await checks.check('deploy/compose.yaml builds its image, and keeps a key when its containers are recreated', async () => {
-    // Build once, so that the three services find the layers in the cache. Only BuildKit reads Dockerfile.dockerignore.
-    await shell('cp deploy/Dockerfile.dockerignore .dockerignore; docker build -f deploy/Dockerfile .')
-    assert.match(await shell(codeOf('docs/deployment.md#docker-compose', 'sh')), /\tleader/)
-    const balsactl = 'balsactl --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579 --timeout 30s'
-    for (const port of [2379, 2479, 2579]) await shell(`balsactl --endpoints 127.0.0.1:${port} --timeout 30s append ports ${port},`)
-    await shell('cd deploy; docker compose down; docker compose up --wait')
-    assert.equal(await shell(`${balsactl} get ports`), '2379,2479,2579,\n')
-  })
-  await shell('cd deploy; docker compose down --timeout 0')
 }
 
 /** @param {Context} context */

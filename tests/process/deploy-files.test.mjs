@@ -20,8 +20,11 @@ const MOUNTS = `
 mount -t tmpfs tmpfs /run; for at in /run/secrets /run/balsa; do mkdir $at; mount --bind "$1" $at; done
 mount -t tmpfs tmpfs /var/lib; mkdir /var/lib/balsa; mount --bind "$(mktemp -d -p "$1")" /var/lib/balsa; chmod 2775 /var/lib/balsa`
 
+/** What the manual sets for the first start, and for no other. */
+const FIRST_START = { BALSA_INITIAL_CLUSTER_STATE: 'new' }
+
 /**
- * Starts the members, writes on each host and reads everything back.
+ * Checks that empty members create no cluster by themselves. Then starts them for the first time, writes on each host and reads it back.
  * @param {string} directory holds the secrets
  * @param {readonly { names: string, command: readonly string[], env: object }[]} members
  * @param {readonly string[]} [clientFlags]
@@ -36,12 +39,13 @@ async function deploy(directory, members, clientFlags = []) {
     directory,
     members.map(({ names }) => names),
   )
-  await Promise.all(
-    hosts.map(async (host, at) => {
-      await host.shell(MOUNTS, directory)
-      await host.start(members[at]?.command ?? [], { ...members[at]?.env, ...path }).until('ready: ', 60_000)
-    }),
-  )
+  await Promise.all(hosts.map((host) => host.shell(MOUNTS, directory)))
+  const startAll = (env = {}) => hosts.map((host, at) => host.start(members[at]?.command ?? [], { ...members[at]?.env, ...env, ...path }))
+  for (const member of startAll()) {
+    await assert.rejects(member.until('ready: ', 60_000), /^Error: exited with 2 /)
+    assert.match(member.err, /no running cluster to join/)
+  }
+  await Promise.all(startAll(FIRST_START).map((member) => member.until('ready: ', 60_000)))
   for (const [at, host] of hosts.entries()) await host.run(['balsactl', ...clientFlags, 'append', 'hosts', `${at}`, '--timeout=30s'], path)
   const [first] = hosts
   assert.ok(first)
@@ -52,7 +56,8 @@ async function deploy(directory, members, clientFlags = []) {
 test('starts a cluster from compose.yaml with the command of the Dockerfile', { skip }, async (t) => {
   const command = JSON.parse(/^CMD (.*)/m.exec(read('Dockerfile'))?.[1] ?? '')
   const image = parseEnv(/^ENV (.*)/m.exec(read('Dockerfile'))?.[1] ?? '')
-  const { services } = parse(read('compose.yaml'), { merge: true })
+  const withDefaults = read('compose.yaml').replace(/\$\{\w+:-(.*?)\}/g, '$1')
+  const { services } = parse(withDefaults, { merge: true })
   const members = Object.keys(services).map((names) => ({ names, command, env: { ...image, ...services[names].environment } }))
   const { first, path } = await deploy(scratch(t), members)
   await first.run(services.n1.healthcheck.test.slice(1), { ...services.n1.environment, ...path })
@@ -72,7 +77,7 @@ test('starts a cluster from statefulset.yaml, and passes its probes', { skip }, 
   const members = Array.from({ length: spec.replicas }, (_, at) => ({
     names: `balsa-${at}.${spec.serviceName} balsa-${at}.${spec.serviceName}.apps.svc`,
     command: container.command.map((/** @type {string} */ word) => word.replace('$(POD)', `balsa-${at}`).replace('$(NAMESPACE)', 'apps')),
-    env: { ...Object.fromEntries(fixed.map(({ name, value }) => [name, value])), BALSA_INITIAL_CLUSTER_STATE: 'new' },
+    env: Object.fromEntries(fixed.map(({ name, value }) => [name, value])),
   }))
   const { first } = await deploy(directory, members, [
     '--endpoints=https://localhost:2379',
