@@ -197,4 +197,24 @@ describe('startingPoint', () => {
     await expect(begin(joining, ['no status'])).rejects.toMatchObject({ code: 'CONFIG' })
     await expect(begin({ ...joining, join: [] }, [])).rejects.toMatchObject({ code: 'CONFIG' })
   })
+
+  it('names the setting of the first start when no listed member runs', async () => {
+    const config = parseConfig(
+      [
+        '--name=a',
+        '--initial-cluster=a=http://a:2380,b=http://b:2380',
+        '--initial-cluster-state=existing',
+        '--listen-peer-urls=http://0.0.0.0:2380',
+        '--insecure',
+      ],
+      {},
+    )
+    const logger = { info: () => undefined, warn: () => undefined }
+    const get = () => Promise.reject(new Error('refused'))
+    const start = startingPoint(config, { fileSystem: new MemoryFileSystem(), logger, clock: fastClock(), get })
+    await expect(start).rejects.toMatchObject({
+      code: 'CONFIG',
+      hint: expect.stringContaining('start once with --initial-cluster-state new'),
+    })
+  })
 })

@@ -120,9 +120,12 @@ function searchOf(
 
 function cannotJoin({ join, name, advertisePeer }: ServerConfig, reason: string, hasCluster: boolean): BalsaError {
   const endpoints = join.length === 0 ? '' : ` --endpoints ${join.join(',')}`
+  const check = 'Check that the members are running. --initial-cluster takes their peer URLs, --join their client addresses.'
+  const allEmpty =
+    ' If all have lost their data, restore a backup. To create a new, empty cluster, start once with --initial-cluster-state new.'
   const hint = hasCluster
     ? `First: balsactl${endpoints} member add ${name} ${advertisePeer}`
-    : 'Check that the members are running. --initial-cluster takes their peer URLs, --join their client addresses.'
+    : `${check}${join.length === 0 ? allEmpty : ''}`
   return new BalsaError('CONFIG', `cannot join the cluster: ${reason}`, { hint })
 }
 
