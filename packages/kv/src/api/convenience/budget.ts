@@ -15,6 +15,7 @@ export interface ConvenienceEnvironment {
 }
 
 const FIRST_BACKOFF_MS = 4
+const BACKOFF_MS_PER_WRITE = 2
 const MAX_BACKOFF_MS = 250
 
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
@@ -63,9 +64,10 @@ export class Budget {
     })
   }
 
-  /** Waits before a retry, using exponential backoff with full jitter. */
-  backOff(): Promise<void> {
-    const delayMs = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** this.#retries++) * this.#environment.random.next()
+  /** Waits before a retry, using exponential backoff with full jitter. It waits longer after an attempt that wasted many log entries. */
+  backOff(wastedWrites = 1): Promise<void> {
+    const firstMs = Math.max(FIRST_BACKOFF_MS, BACKOFF_MS_PER_WRITE * wastedWrites)
+    const delayMs = Math.min(MAX_BACKOFF_MS, firstMs * 2 ** this.#retries++) * this.#environment.random.next()
     return this.wait((waiting) => waiting.pause(delayMs))
   }
 

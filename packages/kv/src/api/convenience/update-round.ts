@@ -57,7 +57,7 @@ class Round {
     }
     await Promise.all(this.#writes)
     // Another process has written the key. An update whose budget ends meanwhile fails by itself.
-    if (this.#hasLostKey) await this.#first.update.budget.backOff().catch(() => undefined)
+    if (this.#hasLostKey) await this.#first.update.budget.backOff(this.#writes.length).catch(() => undefined)
   }
 
   async #read(updates: readonly WaitingUpdate[]): Promise<void> {
