@@ -15,7 +15,7 @@
  *                  its callers are per client, so compare put:1 with --clients 50 to put:17 without
  *   --beside DIR   add the openStore of another built checkout as a side
  *   --rounds N     measurements of 1.5 s for each workload and side (3)
- *   --warm-up N    seconds of warm-up for each concurrent workload and side (10); a single caller warms up for 10,000 calls
+ *   --warm-up N    seconds of warm-up for each concurrent workload and side (10); single callers warm up for 10,000 calls
  */
 import { execFileSync, fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -165,7 +165,7 @@ function loadOf({ isBalsa }, workload) {
  */
 async function warmUp(sides, workload) {
   const isSequential = workload.endsWith(':1') && workload !== 'mirror:1'
-  const length = isSequential ? { seconds: 0, calls: SEQUENTIAL_WARM_UP_CALLS / WARM_UP_TURNS } : {}
+  const length = isSequential ? { seconds: 0, calls: SEQUENTIAL_WARM_UP_CALLS / WARM_UP_TURNS / IDS.length } : {}
   const turns = isSequential ? WARM_UP_TURNS : Math.ceil(warmUpSeconds / TURN_SECONDS)
   for (let done = 0; done < turns; done++) for (const side of sides) await turn(side, { ...loadOf(side, workload), ...length })
 }
