@@ -7,7 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 /**
  * @typedef {{ client: 'balsa' | 'raft' | 'etcd' | 'valkey', from: string, number: number, options: any, stores?: number }} App
  *   `from` is where the client resolves, and `stores` is how many clients this process opens
- * @typedef {{ work: string, callers: number, seconds: number, calls?: number }} Load It runs until it has reached both `seconds` and `calls`
+ * @typedef {{ work: string, callers: number, seconds: number, calls?: number }} Load
+ *   runs until it has reached both `seconds` and `calls`
  * @typedef {Record<string, (key: string) => unknown>} Calls
  */
 
