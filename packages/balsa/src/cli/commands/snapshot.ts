@@ -2,7 +2,7 @@ import { lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { snapshotBytes } from '@balsa/client'
 import { crc32, isVolumeEntry, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
-import { BalsaError, foundFromState, foundingConfiguration, shellWord } from '@balsa/raft'
+import { BalsaError, foundFromState, foundingConfiguration, invariant, shellWord } from '@balsa/raft'
 import { drawId, escapeControl, formatId, parseConfig, type ServerConfig } from '@balsa/server'
 import { syncName } from '../../restore/sync-name.js'
 import { etcdutlStatus } from '../etcdutl-status.js'
@@ -231,7 +231,9 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
 function addressesOf(name: string, members: ServerConfig['members']): { readonly address: string; readonly clientAddress: string } {
   const all = members.map((member) => ({ name: member.name, address: member.address, clientAddress: '' }))
   for (const member of all.toSorted((a, b) => (a.name < b.name ? -1 : 1))) member.clientAddress = usualClientAddress(member.address, all)
-  return all.find((member) => member.name === name) ?? { address: '', clientAddress: '' }
+  const own = all.find((member) => member.name === name)
+  invariant(own !== undefined, 'the restored member is one of the members')
+  return own
 }
 
 function revisionNote({ head }: SavedSnapshot, flags: RestoreFlags): string {
