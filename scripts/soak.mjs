@@ -1,27 +1,40 @@
 // @ts-check
-/** Makes `npm run soak` resumable. Its progress is kept for one state of the checkout, so any change starts it again. */
+/** Makes `npm run soak` resumable. A suite's progress is kept for one state of the files that it reads, so a change starts it again. */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './processes.mjs'
 
-/** @typedef {{ folder: string, seed: string }} Progress The first seed differs for each state of the checkout. */
+/** @typedef {{ folder: string, seed: string }} Progress The first seed differs for each state of those files. */
 
 /** @type {Buffer | undefined} */
 let firstState
 
-/** @returns {Progress} */
-function progressOfCheckout() {
-  const git = (/** @type {string[]} */ ...args) => execFileSync('git', args, { cwd: root, maxBuffer: 2 ** 28 })
-  const hash = createHash('sha256').update(git('rev-parse', 'HEAD^{tree}')).update(git('diff', 'HEAD'))
-  const state = hash.update(git('status', '--porcelain')).digest()
-  firstState ??= state
-  if (!state.equals(firstState)) throw new Error('the checkout has changed since the soak built it: start it again')
+/** Hashes the files of a checkout, with their uncommitted changes. @param {readonly string[]} ignored patterns of git paths */
+export function stateOf(ignored, checkout = root) {
+  const paths = ['--', '.', ...ignored.map((pattern) => `:!${pattern}`)]
+  const hash = createHash('sha256')
+  for (const command of [['ls-files', '--stage'], ['diff'], ['ls-files', '--others', '--exclude-standard']])
+    hash.update(execFileSync('git', [...command, ...paths], { cwd: checkout, maxBuffer: 2 ** 28 }))
+  return hash.digest()
+}
+
+/** @param {readonly string[]} ignored @returns {Progress} */
+function progressWithout(ignored) {
+  const whole = stateOf([])
+  firstState ??= whole
+  if (!whole.equals(firstState)) throw new Error('the checkout has changed since the soak built it: start it again')
+  const state = stateOf(ignored)
   const folder = join(root, 'node_modules/.cache/balsa-soak', state.toString('hex', 0, 6))
   mkdirSync(folder, { recursive: true })
   return { folder, seed: String(1_000_000 + (state.readUInt32BE() % 999_000_000)) }
 }
+
+const progressOfCheckout = () => progressWithout([])
+
+/** A simulation gives the same result for the same source and seed, so a change to tests or documents keeps its progress. */
+export const progressOfSource = () => progressWithout(['tests/', '*.test.ts', '*.md'])
 
 /**
  * A suite that does not run again once it has passed.

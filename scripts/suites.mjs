@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import { SUITES as COMPAT_SUITES } from '../tests/compat/suites.mjs'
 import { SLOW_SCENARIOS, SLOW_TESTS, SOAK_SCENARIOS, SOAK_TESTS } from './slow-tests.mjs'
-import { resumable } from './soak.mjs'
+import { progressOfSource, resumable } from './soak.mjs'
 import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
 
 /**
@@ -83,6 +83,10 @@ export const fullSuites = [
 /** @param {string} release */
 const processTestsOn = (release) => program(script('with-node', release, 'node', 'scripts/test.mjs', 'process', 'process-long'), SOAK)
 
+/** @param {import('./soak.mjs').Progress} progress */
+const freshSeeds = ({ seed, folder }) =>
+  program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, 'seeds')), SOAK)
+
 /** The tests that the gate leaves out, because they take long and rarely fail. @type {readonly Suite[]} */
 export const longSuites = [
   { name: 'lab-long', run: program(lab('--filter', SOAK_SCENARIOS.join()), SOAK) },
@@ -95,12 +99,10 @@ export const longSuites = [
 /** `npm run soak`: the suites that take hours or use fresh seeds. @type {readonly Suite[]} */
 export const soakSuites = [
   BUILD,
-  resumable('long', () => program(script('test', ...longSuites.map(({ name }) => name)), SOAK)),
+  ...longSuites.map(({ name, run }) => resumable(`soak-${name}`, () => run)),
   ...['24', 'newest'].map((release) => resumable(`node-${release}`, () => processTestsOn(release))),
-  resumable('fresh-seeds', ({ seed, folder }) =>
-    program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, 'seeds')), SOAK),
-  ),
-  resumable('fresh-lab', ({ seed }) => program(lab('--seed', seed, '--repeat', '10'), SOAK)),
+  resumable('fresh-seeds', freshSeeds, progressOfSource),
+  resumable('fresh-lab', ({ seed }) => program(lab('--seed', seed, '--repeat', '10'), SOAK), progressOfSource),
   resumable('all-mutants', () => program(script('mutants', '--no-build', '--no-table'), SOAK)),
   ...Object.keys(COMPAT_SUITES).map((name) => resumable(`compat-${name}`, () => program(script('compat', name), SOAK))),
 ]

@@ -1,9 +1,10 @@
 /** Tests how `npm test` counts results. A suite that crashed or ran no test counts as failed. */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { resumable } from '../../scripts/soak.mjs'
+import { resumable, stateOf } from '../../scripts/soak.mjs'
 import { countTap, countVitest, nodeTest, program } from '../../scripts/suite-runners.mjs'
 
 const file = (status: string, ...tests: readonly string[]) => ({
@@ -86,6 +87,20 @@ describe('suites', () => {
       (await resumable(name, () => program(script(`process.exit(${code})`)), progress).run()).failed
     expect([await failures('a', 1), await failures('a', 1), await failures('a', 0), await failures('a', 1)]).toEqual([1, 1, 0, 0])
     expect(await failures('b', 1)).toBe(1)
+  })
+  it('a soak notices a changed, a staged and a new file, unless the suite ignores it', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'balsa-soak-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const git = (...args: string[]) => execFileSync('git', args, { cwd: folder })
+    const seen = new Set<string>()
+    const isNewAfter = (name: string, text: string): boolean => {
+      writeFileSync(join(folder, name), text)
+      return seen.size < seen.add(stateOf(['*.md'], folder).toString('hex')).size
+    }
+    git('init', '--quiet')
+    expect([isNewAfter('a.ts', '1'), isNewAfter('b.ts', '1'), isNewAfter('c.md', '1')]).toEqual([true, true, false])
+    git('add', '.')
+    expect([isNewAfter('c.md', '2'), isNewAfter('c.md', '3'), isNewAfter('a.ts', '2')]).toEqual([true, false, true])
   })
   it('a folder without tests fails', async () => {
     expect(await nodeTest('tests/no-such-folder')()).toMatchObject({ passed: 0, failed: 1 })
