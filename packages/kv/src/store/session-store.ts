@@ -152,6 +152,7 @@ export class SessionStore implements Store {
     })
     const commands: Commands = {
       mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
+      keepsOrder: backend.checksOrder !== undefined,
       reserve: () => this.#calls.reserveWrite(),
       write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
     }

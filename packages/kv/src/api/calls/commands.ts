@@ -19,6 +19,8 @@ export interface Reservation {
 export interface Commands {
   /** Returns false if the cluster version is known to be too old for the feature. */
   mayHave(rule: 'keyExpiry' | 'lockCommand' | 'windowCounters'): boolean
+  /** Whether the server applies the writes in flight in the order of their calls. etcd does not. */
+  readonly keepsOrder: boolean
   reserve(): Reservation
   /** Sends the command exactly once. */
   write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result>
