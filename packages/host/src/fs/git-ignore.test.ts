@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +9,8 @@ const project = mkdtempSync(join(tmpdir(), 'balsa-ignore-'))
 afterAll(() => rmSync(project, { recursive: true }))
 const git = (...args: string[]): string => execFileSync('git', args, { cwd: project, encoding: 'utf8', stdio: 'pipe' })
 
-it('keeps Git from offering the files of a new data directory', async () => {
+it('keeps Git from offering the files of a new data directory', async ({ skip }) => {
+  skip(spawnSync('git', ['--version']).error !== undefined, 'needs Git')
   git('init')
   const directory = await lockDataDirectory(join(project, 'data/a'), {})
   writeFileSync(join(directory.path, 'identity'), '')

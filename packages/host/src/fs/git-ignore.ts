@@ -7,9 +7,10 @@ import { join } from 'node:path'
 import { codeOf } from '@balsa/raft/internal'
 import { isVolumeEntry } from './directory-access.js'
 import { isClaim } from './lock-claim.js'
+import { isSystemLockFile } from './system-lock.js'
 
 const isUnused = async (directory: string): Promise<boolean> =>
-  (await readdir(directory).catch(() => null))?.every((name) => isVolumeEntry(name) || isClaim(name)) === true
+  (await readdir(directory).catch(() => null))?.every((name) => isVolumeEntry(name) || isClaim(name) || isSystemLockFile(name)) === true
 
 /**
  * Writes `.gitignore` into an empty directory. Returns the function that removes it again if the directory has stayed empty. Both ignore

@@ -35,12 +35,17 @@ const HAS_O_EXLOCK = new Set(['darwin', 'freebsd', 'openbsd', 'netbsd'])
 const UNAVAILABLE: SystemLock = { state: 'unavailable', release: async () => undefined }
 const BUSY: SystemLock = { ...UNAVAILABLE, state: 'busy' }
 
+const WINDOWS_LOCK_FILE = 'lock'
+
+/** Whether this entry of a data directory is the file that holds the lock. Only Windows has one. */
+export const isSystemLockFile = (name: string): boolean => process.platform === 'win32' && name === WINDOWS_LOCK_FILE
+
 /** Tries once to lock the directory, without waiting. Windows deletes its lock file when that is closed. */
 export async function trySystemLock(directory: string): Promise<SystemLock> {
   const { O_CREAT, O_NONBLOCK, O_RDONLY, O_RDWR } = fs.constants
   if (process.platform === 'linux') return lockByFlock(directory)
   if (process.platform === 'win32')
-    return lockByOpening(join(directory, 'lock'), O_RDWR | O_CREAT | UV_FS_O_EXLOCK | UV_FS_O_TEMPORARY, 'EBUSY')
+    return lockByOpening(join(directory, WINDOWS_LOCK_FILE), O_RDWR | O_CREAT | UV_FS_O_EXLOCK | UV_FS_O_TEMPORARY, 'EBUSY')
   return HAS_O_EXLOCK.has(process.platform) ? lockByOpening(directory, O_RDONLY | O_NONBLOCK | O_EXLOCK, 'EAGAIN') : UNAVAILABLE
 }
 
