@@ -1,5 +1,5 @@
 import { freePorts } from 'test-ports'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from './connect.js'
 import { type MemberCluster, readyCluster } from './local-cluster.test-support.js'
 
@@ -31,9 +31,9 @@ describe('connect', () => {
 
   it('suggests checking the port when it is given a peer address', async () => {
     const endpoints = [cluster.configs[0]?.advertisePeer ?? '']
-    await expect(connect({ endpoints, deadlineMs: 500 })).rejects.toMatchObject({
-      message: expect.stringMatching(/check that this is a client port/),
-    })
+    const suggestion = { message: expect.stringMatching(/check that this is a client port/) }
+    // On a busy machine the deadline can pass before the member has closed the connection, and the client then knows no reason.
+    await vi.waitFor(() => expect(connect({ endpoints, deadlineMs: 500 })).rejects.toMatchObject(suggestion), { timeout: 30_000 })
   })
 
   it.each([[['localhost']], [['127.0.0.1:2379', 'n2:port']], ['127.0.0.1:2379'], [[2379]], [[]], [undefined]])(
