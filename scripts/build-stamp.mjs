@@ -33,15 +33,21 @@ function digest(root, ofOutputs) {
   return hash.digest('hex')
 }
 
+/** Whether no input and no output has changed since the last build succeeded. @param {string} root */
+export function isBuilt(root) {
+  const stamp = join(root, STAMP)
+  return existsSync(stamp) && readFileSync(stamp, 'utf8') === `${digest(root, false)} ${digest(root, true)}`
+}
+
 /**
  * Runs `build` unless no input and no output has changed since it last succeeded.
  * @param {string} root @param {() => Promise<boolean>} build resolves to whether it succeeded
  */
 export async function buildIfChanged(root, build) {
+  if (isBuilt(root)) return true
   const stamp = join(root, STAMP)
   // Hash the inputs before the build, so that an edit during the build triggers another build.
   const inputs = digest(root, false)
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === `${inputs} ${digest(root, true)}`) return true
   if (!(await build())) return false
   mkdirSync(dirname(stamp), { recursive: true })
   writeFileSync(stamp, `${inputs} ${digest(root, true)}`)
