@@ -119,6 +119,13 @@ const cases: Record<string, (store: Store) => Promise<void>> = {
     await outside.close()
     await refuses(chat.publish(Number.NaN), 'INVALID', 'no JSON')
   },
+  async 'messages that are not awaited keep the order of their calls'(store) {
+    const messages = await store.channel<number>('chat').subscribe()
+    await Promise.all(upTo(50).map((message) => store.channel<number>('chat').publish(message)))
+    const seen = []
+    for await (const message of messages) if (seen.push(message) === 50) break
+    equal(seen, upTo(50), 'the messages')
+  },
   async 'concurrent updates lose nothing and need at most two attempts each'(store) {
     let attempts = 0
     await Promise.all(upTo(20).map(() => store.update('k', (entry) => (attempts++, `${entry?.text() ?? ''}x`))))

@@ -8,10 +8,18 @@ import { jsonStore } from '../api/convenience/json-store.js'
 import { KeyPrefix } from '../api/convenience/key-prefix.js'
 import { mapIterable, mapWatch } from '../api/convenience/map-iterable.js'
 import { channelOf } from '../api/convenience/channel.js'
+import type { PublishLines } from '../api/convenience/publish-lines.js'
 import type { IncrementOptions, Namespace } from '../api/convenience/types.js'
 import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-attempt.js'
 
-export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs, mirrors: Mirrors): Namespace {
+/** What a store shares with all its namespaces. */
+interface Shared {
+  readonly jobsIn: (prefix: KeyPrefix) => Jobs
+  readonly mirrors: Mirrors
+  readonly publishLines: PublishLines
+}
+
+export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): Namespace {
   const prefix = new KeyPrefix(name)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     prefix.previous(await store.put(prefix.key(key), value, options))
@@ -19,7 +27,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
     store.increment(prefix.key(key), by, options)
   const view: Namespace = {
     ...coordinationOf(store, prefix),
-    ...jobsIn(prefix),
+    ...shared.jobsIn(prefix),
     get: async (key, options) => prefix.entry(await store.get(prefix.key(key), options)),
     async getWithTtl(key, options) {
       const entry = await store.getWithTtl(prefix.key(key), options)
@@ -42,7 +50,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
       ),
     startWatch: async (selection, options) =>
       mapWatch(await store.startWatch(prefix.selection(selection), options), (event) => prefix.event(event)),
-    mirror: (selection, options) => mirrors.open(selection, options, prefix),
+    mirror: (selection, options) => shared.mirrors.open(selection, options, prefix),
     put: put as Namespace['put'],
     append: async (key, value, options) => store.append(prefix.key(key), value, options),
     delete: async (selection, options) => prefix.entries(await store.delete(prefix.selection(selection), options)),
@@ -75,8 +83,8 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
     revokeLease: (id, options) => store.revokeLease(id, options),
     keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
     leases: (options) => store.leases(options),
-    namespace: (inner) => namespaceOf(store, prefix.join(inner), jobsIn, mirrors),
-    channel: (channelName, parse) => channelOf(view, channelName, parse),
+    namespace: (inner) => namespaceOf(store, prefix.join(inner), shared),
+    channel: (channelName, parse) => channelOf(view, shared.publishLines, channelName, parse),
     json: (parse) => jsonStore(view, parse),
   }
   return view

@@ -57,6 +57,7 @@ import type {
   WindowOptions,
   WithTtl,
 } from '../api/convenience/types.js'
+import { PublishLines } from '../api/convenience/publish-lines.js'
 import { Updates } from '../api/convenience/updates.js'
 import { JobService } from '../libraries/jobs/job-service.js'
 import type { Jobs } from '../libraries/jobs/types.js'
@@ -130,6 +131,7 @@ export class SessionStore implements Store {
   readonly #coordinator: Coordinator
   readonly #convenience: ConvenienceEnvironment & { readonly store: Store }
   readonly #updates: Updates
+  readonly #publishLines: PublishLines
   readonly #mirrors: Mirrors
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
@@ -158,6 +160,7 @@ export class SessionStore implements Store {
     }
     this.#convenience = { ...this.#environment, store: this, commands, random: options.random }
     this.#updates = new Updates(this.#convenience)
+    this.#publishLines = new PublishLines(this.#convenience)
     const suspensions = new Suspensions(options.mirrorClock ?? options.clock)
     this.#mirrors = new Mirrors({
       ...this.#convenience,
@@ -308,7 +311,7 @@ export class SessionStore implements Store {
   }
 
   namespace(prefix: BytesLike): Namespace {
-    return namespaceOf(this, prefix, this.#jobs.in, this.#mirrors)
+    return namespaceOf(this, prefix, { jobsIn: this.#jobs.in, mirrors: this.#mirrors, publishLines: this.#publishLines })
   }
 
   json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): ConvertingJsonStore<T>
@@ -320,7 +323,7 @@ export class SessionStore implements Store {
   channel<T = unknown>(this: IfJsonChanges<T>, name: string, parse?: undefined): ConvertingChannel<T>
   channel<T = unknown>(name: string, parse?: (value: unknown) => T): Channel<T>
   channel<T>(name: string, parse?: (value: unknown) => T): Channel<T> {
-    return channelOf(this, name, parse)
+    return channelOf(this, this.#publishLines, name, parse)
   }
 
   async transaction(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {

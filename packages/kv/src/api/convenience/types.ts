@@ -70,6 +70,7 @@ export interface JsonPage<T> {
 export interface Channel<T> {
   /**
    * Sends a message to all current subscribers. It is a durable write: it is applied once, in order with this store's other writes.
+   * Over the etcd API it is in order only with this store's other messages on the channel.
    * @throws The errors of `put`; INVALID if JSON would lose the message, or the parser could not read it.
    */
   publish(message: T, options?: CallOptions): Promise<void>

@@ -88,7 +88,8 @@ export class UpdateLines {
     const lines = first.update.names.map((name) => this.#line(name))
     const longest = lines.reduce((a, b) => (b.updates.size > a.updates.size ? b : a))
     longest.responsesBefore = longest.window.responses
-    const round = first.runsAlone ? [first] : this.#roundOf(first, longest)
+    // A server that reorders the writes of a round would fail most of their conditions.
+    const round = first.runsAlone || !this.#environment.commands.keepsOrder ? [first] : this.#roundOf(first, longest)
     for (const waiting of round) waiting.isInRound = true
     void runRound(this.#environment, round).then(() => {
       for (const waiting of round) {

@@ -3,7 +3,7 @@
  *
  * The functions run in order. Each sees what the earlier ones have returned, and its write is sent without waiting for theirs. Every
  * write is a transaction of its own, whose conditions hold only if its keys have the values that its function saw. So no update depends on
- * the outcome of another. A server that reorders writes would fail most of these conditions, so it gets one write at a time.
+ * the outcome of another.
  *
  * Only that transaction confirms a predicted value. If a function fails on such a value, reads its revisions, or does not replace it, the
  * round ends, and the function runs again at the start of the next. So does one that waits for I/O, because what it reads there might lack
@@ -44,7 +44,7 @@ class Round {
   }
 
   async run(updates: readonly WaitingUpdate[]): Promise<void> {
-    const { clock, commands } = this.#environment
+    const { clock } = this.#environment
     const startMs = clock.now()
     this.#first.begunMs = startMs
     await this.#read(updates)
@@ -54,7 +54,6 @@ class Round {
       if (waiting.isSettled) continue
       waiting.begunMs ??= clock.now() - readMs
       await this.#turn(waiting)
-      if (!commands.keepsOrder) await this.#writes.at(-1)
     }
     await Promise.all(this.#writes)
     // Another process has written the key. An update whose budget ends meanwhile fails by itself.

@@ -1,0 +1,83 @@
+/** Tests the calls that depend on the order of their writes, which etcd does not keep. */
+import { bytesEqual } from '@balsa/kv'
+import {
+  decodeLeaseGrantRequest,
+  encodeLeaseGrantResponse,
+  encodeRangeResponse,
+  encodeTxnResponse,
+  type TxnRequest,
+} from '@balsa/proto/etcdserverpb'
+import type { BalsaError } from '@balsa/raft'
+import { capacityOf, offer } from 'overload'
+import { expect, it } from 'vitest'
+import { HEADER, requestOf, ScriptedEtcd, type ScriptedStream } from './scripted-etcd.test-support.js'
+
+const WRITE_MS = 20
+
+/** A server with one key, which applies the transactions that are in flight together in reverse order. */
+function reversingEtcd() {
+  const etcd = new ScriptedEtcd()
+  const written: string[] = []
+  let entry = { key: Uint8Array.of(107), value: new Uint8Array(0) as Uint8Array, createRevision: 1, modRevision: 1, version: 1 }
+  const apply = (stream: ScriptedStream, { compare, success }: TxnRequest): void => {
+    const before = entry
+    const succeeded = compare.every(({ targetUnion: target }) =>
+      target?.case === 'value' ? bytesEqual(target.value, before.value) : target?.value === before.modRevision,
+    )
+    const responses = (succeeded ? success : []).map(({ request }) => {
+      if (request?.case !== 'requestPut') return { response: { case: 'responseRange', value: { kvs: [entry], count: 1 } } as const }
+      entry = { ...entry, value: request.value.value, modRevision: entry.modRevision + 1, version: entry.version + 1 }
+      written.push(new TextDecoder().decode(entry.value))
+      return { response: { case: 'responsePut', value: { prevKv: before } } as const }
+    })
+    stream.answer(encodeTxnResponse({ header: HEADER(entry.modRevision), succeeded, responses }))
+  }
+  const inFlight: (() => void)[] = []
+  etcd.react = (stream, message) => {
+    const header = HEADER(entry.modRevision)
+    if (stream.method === 'Range') return stream.answer(encodeRangeResponse({ header, kvs: [entry], count: 1 }))
+    if (stream.method === 'LeaseGrant') return stream.answer(encodeLeaseGrantResponse({ header, ...decodeLeaseGrantRequest(message) }))
+    const txn = requestOf('Txn', stream, message)
+    if (txn === null) return stream.status(12)
+    inFlight.push(() => apply(stream, txn))
+    etcd.clock.setTimer(WRITE_MS, () => inFlight.pop()?.())
+  }
+  return { etcd, store: etcd.store(), written }
+}
+
+it('updates of a busy key run at most twice', async () => {
+  const { etcd, store, written } = reversingEtcd()
+  let attempts = 0
+  await etcd.settle(Promise.all(Array.from({ length: 20 }, () => store.update('k', (entry) => (attempts++, `${entry?.text()}x`)))))
+  expect(attempts).toBeLessThanOrEqual(40)
+  expect(written.at(-1)).toBe('x'.repeat(20))
+})
+
+it('messages keep the order of their calls, through any handle of the channel', async () => {
+  const { etcd, store, written } = reversingEtcd()
+  await etcd.settle(Promise.all([1, 2, 3, 4].map((message) => store.namespace('a/').channel('chat').publish(message))))
+  expect(written).toEqual(['1', '2', '3', '4'])
+})
+
+it('a message that times out or is aborted while it waits is never sent, and holds up no other', async () => {
+  const { etcd, store, written } = reversingEtcd()
+  const controller = new AbortController()
+  const outcomes = [{}, { deadlineMs: WRITE_MS / 2 }, { signal: controller.signal }, {}].map((options, message) =>
+    store
+      .channel('chat')
+      .publish(message, options)
+      .catch((error: BalsaError) => error.code),
+  )
+  controller.abort()
+  expect(await etcd.settle(Promise.all(outcomes))).toEqual([undefined, 'DEADLINE', 'ABORTED', undefined])
+  expect(written).toEqual(['0', '3'])
+})
+
+it('a channel keeps its rate at ten times its capacity', async () => {
+  const { etcd, store } = reversingEtcd()
+  const call = (message: number) => store.channel('chat').publish(message, { deadlineMs: 500 })
+  const capacity = await capacityOf(etcd.clock, 2, { call, warmUpMs: 100, measureMs: 500 })
+  const { successesPerSecond, unknown } = await offer(etcd.clock, 10 * capacity, { call, warmUpMs: 1000, measureMs: 1000 })
+  expect(successesPerSecond).toBeGreaterThan(0.8 * capacity)
+  expect(unknown).toBe(0)
+})
