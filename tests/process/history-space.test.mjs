@@ -135,6 +135,8 @@ test('a quota counts as a full disk', { skip: quota === '' && 'needs root, btrfs
       return null
     })
   for (let at = 0; at < 1200; at++)
-    await until(() => put(`key${at % 20}`), { what: `space for put ${at}`, timeoutMs: 100_000, intervalMs: 200 })
+    await until(() => put(`key${at % 20}`), { what: `space for put ${at}`, timeoutMs: 100_000, intervalMs: 200 }).catch((error) =>
+      assert.fail(`${error.message}\n${logged.join('\n')}`),
+    )
   assert.match(logged.join('\n'), /the disk is full.*quota/)
 })

@@ -16,7 +16,7 @@ export interface ReservePorts {
   readonly random: Random
 }
 
-/** Changes the size of the reserve, or deletes it for 0 bytes. If it cannot grow, it keeps its size. */
+/** Changes the size of the reserve, or deletes it for 0 bytes. If it cannot grow, it keeps at least its size. */
 export async function resizeReserve(
   { fileSystem, directory, random }: ReservePorts,
   bytes: number,
@@ -39,7 +39,8 @@ export async function resizeReserve(
       await handle.datasync()
     }
   } catch (error) {
-    if (size !== undefined) await handle.truncate(size)
+    // Within a full quota, btrfs may refuse to shrink a file. Remove a new one then: its owner counts no reserve, and would never spend it.
+    if (size !== undefined) await handle.truncate(size).catch(() => (size === 0 ? fileSystem.remove(path) : undefined))
     throw error
   } finally {
     await handle.close()

@@ -76,6 +76,16 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 79 * MIB])
   })
 
+  it('leaves no part of a reserve that does not fit, even if the disk refuses to shrink it', async () => {
+    const { clock, fileSystem, keeper, keep, write } = await member(10, figure)
+    fileSystem.failNext({ operation: 'truncate', code: 'ENOSPC', times: Infinity })
+    await keep()
+    await clock.advanceAsync(2 * LASTING_MS)
+    void write('compaction', 5 * MIB)
+    await clock.advanceAsync(3000)
+    expect(keeper.isBlocked).toBe(false)
+  })
+
   it('blames its own growth at once only if the figure fell low with it', async () => {
     const { clock, sizes, keep, write, needs } = await member(100, figure)
     await keep()
