@@ -1,5 +1,5 @@
 // @ts-check
-/** Tests that file threads do not abort an application or balsad under `ulimit -v`. */
+/** Tests that Balsa's threads do not abort an application or balsad under `ulimit -v`. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -28,7 +28,7 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
   })
 }
 
-test('balsad writes under an address-space limit of 2 GiB', OPTIONS, async (context) => {
+test('balsad writes and hashes a password under an address-space limit of 2 GiB', OPTIONS, async (context) => {
   const { members, start } = await appDirectory(context)
   const flags = ['--data-dir=data', `--listen-peer-urls=http://${members.a}`, `--listen-client-urls=http://${members.b}`]
   const balsad = start([...LIMITED_NODE, join(root, 'packages/balsa/bin/balsad.js'), ...flags], {}, 'sh')
@@ -39,6 +39,11 @@ test('balsad writes under an address-space limit of 2 GiB', OPTIONS, async (cont
     for (let round = 0; round < 60; round++)
       await Promise.all(Array.from({ length: 50 }, (_, n) => store.put('key', `${n}`.padEnd(20_000))))
     await store.close()
+    const body = JSON.stringify({ name: 'user', password: 'password' })
+    const added = await fetch(`http://${members.b}/v3/auth/user/add`, { method: 'POST', body })
+    const text = await added.text()
+    // Whether the thread fits depends on the release of Node.js.
+    assert.ok(added.ok || /ulimit -v leaves no room/.test(text), text)
   }
   await Promise.race([load(), balsad.exited.then(() => assert.fail(balsad.output()))])
   balsad.child.kill('SIGTERM')

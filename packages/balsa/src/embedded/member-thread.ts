@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
 import { NodeClock } from '@balsa/host'
-import { mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
+import { hasRoomForThread, mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
 import type { LocalChannel } from '@balsa/kv'
 import { BalsaError, type Connection, type ConnectionHandlers } from '@balsa/raft'
 import type { MemberHandle } from './managed-store.js'
@@ -26,6 +26,9 @@ const NO_WORKER =
 const WORKER_NOT_ALLOWED =
   '--permission allows no worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Add --allow-worker, or pass worker: false.'
+const NO_ROOM_FOR_WORKER =
+  'ulimit -v leaves no room for a worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
+  'Raise the limit, or pass worker: false.'
 
 /** Returns the worker's entry file, or null inside an application's bundle, which lacks the file (and, in CommonJS, `import.meta.url`). */
 function workerFile(): URL | null {
@@ -38,10 +41,13 @@ function workerFile(): URL | null {
   }
 }
 
-/** Starts the worker from its file or its inlined source. Returns null only when Balsa runs from its TypeScript sources. */
-async function startWorker(port: MessagePort): Promise<Worker | null> {
+/** Starts the worker from its file or its inlined source. Returns the warning to give if it cannot. */
+async function startWorker(port: MessagePort): Promise<Worker | string> {
+  if (!mayStartWorkers()) return WORKER_NOT_ALLOWED
+  if (!hasRoomForThread('default')) return NO_ROOM_FOR_WORKER
   const code = workerFile() ?? (await import('./worker-source.js')).workerSource()
-  if (code === null) return null
+  // There is no code only when Balsa runs from its TypeScript sources.
+  if (code === null) return NO_WORKER
   const options = { eval: typeof code === 'string', workerData: port, transferList: [port], ...withoutPreloads(), name: 'balsa' }
   // Avoid `new Worker(variable)`, which makes Turbopack compile every file in this folder as a possible worker.
   return Reflect.construct(Worker, [code, options]) as Worker
@@ -72,8 +78,9 @@ export class MemberThread implements MemberHandle {
 
   static async open(settings: StoreSettings, context: OpenContext, useWorker: boolean): Promise<MemberThread> {
     const { port1: control, port2: remote } = new MessageChannel()
-    const worker = useWorker && mayStartWorkers() ? await startWorker(remote) : null
-    if (useWorker && worker === null) context.warn(mayStartWorkers() ? NO_WORKER : WORKER_NOT_ALLOWED)
+    const started = useWorker ? await startWorker(remote) : null
+    if (typeof started === 'string') context.warn(started)
+    const worker = typeof started === 'string' ? null : started
     if (worker === null) (await import('./serve-member.js')).serveMember(remote)
     const thread = new MemberThread(control, worker, context)
     const abort = (): void => thread.#send({ type: 'abort' })

@@ -5,8 +5,9 @@
  * The threads exist only while a data directory is open. The first starts with the first fsync, and more start when calls have to wait.
  * Until then, and where workers are not available, the calls go to Node's pool.
  */
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
+import { hasRoomForThread, SMALL_CODE_RANGE_MB } from '../runtime/address-space.js'
 import { isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, POOL_CALLS } from './file-calls.js'
 
@@ -20,22 +21,7 @@ const WORKER_OPTIONS = {
   name: 'balsa-files',
   execArgv: [],
   env: {},
-  // By default each thread reserves over 500 MiB of address space for compiled code.
-  resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: 8 },
-}
-
-/** The address space that must be free for another thread to start. Most of it is left for the application's heap. */
-const SPARE_ADDRESS_BYTES = 512 * 1024 * 1024
-
-/** Whether `ulimit -v` leaves too little room for a thread. V8 aborts the whole process if a worker cannot reserve its memory. */
-function isAddressSpaceShort(): boolean {
-  try {
-    const limit = /^Max address space +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity
-    const usedKib = /^VmSize:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? 0
-    return Number(limit) - 1024 * Number(usedKib) < SPARE_ADDRESS_BYTES
-  } catch {
-    return false
-  }
+  resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: SMALL_CODE_RANGE_MB },
 }
 
 /** The request codes in `cell[0]`, which a thread waits on. To save a message, an fdatasync passes its descriptor in `cell[1]`. */
@@ -185,7 +171,7 @@ export class FileThreads {
   }
 
   #start(): void {
-    this.#cannotStart ||= isAddressSpaceShort()
+    this.#cannotStart ||= !hasRoomForThread('small')
     if (this.#cannotStart) return
     try {
       const cell = new Int32Array(new SharedArrayBuffer(8))

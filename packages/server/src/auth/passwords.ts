@@ -5,7 +5,7 @@
 import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:crypto'
 import type { compileFunction } from 'node:vm'
 import { type MessagePort, Worker } from 'node:worker_threads'
-import { mayStartWorkers, notPermitted, withoutPreloads } from '@balsa/host/internal'
+import { hasRoomForThread, mayStartWorkers, notPermitted, SMALL_CODE_RANGE_MB, withoutPreloads } from '@balsa/host/internal'
 import { type AuthState, bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
@@ -132,6 +132,8 @@ export class Passwords {
     if (signal?.aborted === true) return Promise.reject(abandoned())
     if (!mayStartWorkers())
       return Promise.reject(new BalsaError('UNAVAILABLE', notPermitted('hash passwords in a thread', '--allow-worker').message))
+    if (this.#worker === null && !hasRoomForThread('small'))
+      return Promise.reject(new BalsaError('UNSUPPORTED', 'ulimit -v leaves no room for the thread that hashes passwords: raise the limit'))
     return new Promise((resolve, reject) => {
       const [owner, waiting] = [networkOf(from), { job, resolve, reject, unsubscribe: () => signal?.removeEventListener('abort', giveUp) }]
       // Drop abandoned checks. Clients time out and retry, and their old requests would otherwise keep the queue full forever.
@@ -158,7 +160,8 @@ export class Passwords {
   }
 
   #start(): Worker {
-    const worker = new Worker(`(${String(runThread)})(process.getBuiltinModule, ${KEY_BYTES})`, { eval: true, ...withoutPreloads() })
+    const options = { eval: true, resourceLimits: { codeRangeSizeMb: SMALL_CODE_RANGE_MB }, ...withoutPreloads() }
+    const worker = new Worker(`(${String(runThread)})(process.getBuiltinModule, ${KEY_BYTES})`, options)
     worker.on('message', (key: Uint8Array) => {
       const done = this.#running
       done?.resolve(key)
