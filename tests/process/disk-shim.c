@@ -31,6 +31,10 @@ ssize_t pread64(int fd, void *bytes, size_t length, off64_t offset) {
   return fails(fd, "DISK_FAIL_READ", EIO) ? -1 : syscall(SYS_pread64, fd, bytes, length, offset);
 }
 
+/* A shared libuv, as conda-forge's, calls these names. */
+ssize_t pwrite(int, const void *, size_t, off_t) __attribute__((alias("pwrite64")));
+ssize_t pread(int, void *, size_t, off_t) __attribute__((alias("pread64")));
+
 int fdatasync(int fd) { return fails(fd, "DISK_FAIL_SYNC", ENOSPC) ? -1 : syscall(SYS_fdatasync, fd); }
 
 int rename(const char *from, const char *to) {

@@ -58,3 +58,6 @@ int open64(const char *path, int flags, ...) {
   close(fd);
   return fail(EAGAIN);
 }
+
+/* A shared libuv, as conda-forge's, calls this name. */
+int open(const char *, int, ...) __attribute__((alias("open64")));

@@ -99,7 +99,7 @@ test('connect reads renewed files when it reconnects', { skip }, async (t) => {
 test('an expired certificate is named in warnings and errors, on both sides', { skip }, async (t) => {
   const { directory, port, restart } = await pairOf(t)
   const issue = issuerIn(directory)
-  const [good, expired] = [issue({}), issue({ days: -1 })]
+  const [good, expired] = [issue({}), issue({ days: 0 })]
   const warnings = t.mock.method(process, 'emitWarning', () => undefined)
   await Promise.all(['a', 'b'].map((id) => restart(id, { tls: contents(good) })))
   await assert.rejects(restart('b', { tlsFiles: expired }), { code: 'CONFIG', message: /it has expired on/ })

@@ -1,6 +1,7 @@
 // @ts-check
 /** Tests that a member with a 256 MB heap survives the largest legal request of each kind. */
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,10 +19,13 @@ const { LeaseGrant, LeaseRevoke, LeaseTimeToLive } = etcdserverpb.LeaseService.m
 const TIMEOUT_MS = 600_000
 /** With BALSA_TEST_LARGE=1, the tests use the maximum sizes and replay the deletion after a kill. That takes several minutes longer. */
 const IS_LARGE = 'BALSA_TEST_LARGE' in process.env
-/** The number of keys on one lease. Even 240,000 keys exceed the member's limits for reading and sorting. */
-const LEASED_KEYS = IS_LARGE ? MAX_DELETED_KEYS : 240_000
 
 Object.assign(process.env, { NODE_OPTIONS: '--max-old-space-size=256' })
+/** The heap includes the young generation, whose size depends on the release of Node.js. */
+const HEAP_MIB = Number(execFileSync(process.execPath, ['-p', 'String(v8.getHeapStatistics().heap_size_limit / 2 ** 20)']))
+/** The number of keys on one lease. Even 8,000 keys for each 10 MiB of heap exceed the member's limits for reading and sorting. */
+const LEASED_KEYS = IS_LARGE ? MAX_DELETED_KEYS : 8000 * Math.floor(HEAP_MIB / 10)
+
 const directory = mkdtempSync(join(tmpdir(), 'balsa-small-heap-'))
 const cluster = await LocalCluster.start({
   directory,

@@ -35,7 +35,7 @@ const AUTHORITIES = {
   rekeyed: { by: 'root', cn: 'issuing' },
   sibling: { by: 'root' },
   lower: { by: 'issuing' },
-  expired: { by: 'root', days: -1 },
+  expired: { by: 'root', days: 0 },
   last: { by: 'root', with: { basicConstraints: 'critical,CA:TRUE,pathlen:0' } },
   beyond: { by: 'last' },
   servers: { by: 'root', with: { extendedKeyUsage: 'serverAuth' } },
@@ -52,14 +52,14 @@ const AUTHORITIES = {
 const UNTRUSTED = {
   'another root': { by: 'other', send: 'other' },
   'another root of the same name': { by: 'namesake', with: { authorityKeyIdentifier: 'none' } },
-  'two roots of one name, and an expired certificate': { by: 'namesake', trust: 'root namesake', days: -1, with: NO_ID },
+  'two roots of one name, and an expired certificate': { by: 'namesake', trust: 'root namesake', days: 0, with: NO_ID },
   'two roots of one name, and a SHA-1 signature': { by: 'namesake', trust: 'root namesake', sign: 'sha1', with: NO_ID },
   'a sibling of the trusted intermediate': { by: 'sibling', send: 'sibling root', trust: 'issuing' },
   'the root above the trusted intermediate': { send: 'root', trust: 'issuing' },
   'a missing intermediate': { by: 'issuing' },
   'an expired anchor': { by: 'expired', trust: 'expired' },
   'an expired intermediate': { by: 'expired', send: 'expired' },
-  'an expired certificate': { days: -1 },
+  'an expired certificate': { days: 0 },
   'a path that is too long': { by: 'beyond', send: 'beyond', trust: 'last' },
   "a name outside the anchor's constraints": { by: 'limited', trust: 'limited' },
   'an anchor that may not sign': { by: 'noSigning', trust: 'noSigning' },
@@ -139,6 +139,8 @@ export function issuerIn(directory) {
     openssl(`req -newkey ${key} -nodes -subj /CN=${cn} -keyout ${name}.key -out request`)
     const signer = by === undefined ? `-signkey ${name}.key` : `-CA ${by}.pem -CAkey ${by}.key`
     openssl(`x509 -req -in request ${signer} -${sign} -set_serial ${++serial} -days ${days} -extfile extensions -out ${name}.pem`)
+    // Newer releases of OpenSSL refuse a negative number of days, so wait for the second in which the certificate is valid to pass.
+    if (days === 0) execFileSync('sleep', ['1.1'])
   }
   /** @param {string} file @param {string} names */
   const bundle = (file, names) => {
