@@ -16,11 +16,15 @@ export interface ReservePorts {
   readonly random: Random
 }
 
-/** Changes the size of the reserve, or deletes it for 0 bytes. If it cannot grow, it keeps at least its size. */
+/**
+ * Changes the size of the reserve, or deletes it for 0 bytes. If it cannot grow, it returns to `heldBytes`, the size that its owner counts.
+ * The owner never spends a reserve that it does not count.
+ */
 export async function resizeReserve(
   { fileSystem, directory, random }: ReservePorts,
   bytes: number,
   isCancelled = () => false,
+  heldBytes = Infinity,
 ): Promise<void> {
   const path = `${directory}/${NAME}`
   const exists = await fileSystem.exists(path)
@@ -39,8 +43,9 @@ export async function resizeReserve(
       await handle.datasync()
     }
   } catch (error) {
-    // Within a full quota, btrfs may refuse to shrink a file. Remove a new one then: its owner counts no reserve, and would never spend it.
-    if (size !== undefined) await handle.truncate(size).catch(() => (size === 0 ? fileSystem.remove(path) : undefined))
+    // Within a full quota, btrfs may refuse to shrink a file, but still removes it.
+    const removeUncounted = () => (heldBytes === 0 ? fileSystem.remove(path) : undefined)
+    if (size !== undefined) await handle.truncate(Math.min(size, heldBytes)).catch(removeUncounted)
     throw error
   } finally {
     await handle.close()

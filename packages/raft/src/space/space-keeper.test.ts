@@ -76,9 +76,10 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 79 * MIB])
   })
 
-  it('leaves no part of a reserve that does not fit, even if the disk refuses to shrink it', async () => {
+  it('leaves no part of a reserve that does not fit, even if the disk refuses to shrink it, and once to remove it', async () => {
     const { clock, fileSystem, keeper, keep, write } = await member(10, figure)
     fileSystem.failNext({ operation: 'truncate', code: 'ENOSPC', times: Infinity })
+    fileSystem.failNext({ operation: 'remove', code: 'ENOSPC' })
     await keep()
     await clock.advanceAsync(2 * LASTING_MS)
     void write('compaction', 5 * MIB)

@@ -208,7 +208,8 @@ export class SpaceKeeper extends DiskSpace {
     const reserve = this.#reserve
     invariant(!isSpent || (bytes === 0 && reserve.bytes > 0), 'only a reserve that is held is spent, and all of it')
     if (isSpent) this.setShortage('reserve', reserveMissing())
-    const error = await (this.#ports && resizeReserve(this.#ports, bytes, () => this.#user === null).catch((cause: unknown) => cause))
+    const resizing = this.#ports && resizeReserve(this.#ports, bytes, () => this.#user === null, reserve.bytes)
+    const error = await resizing?.catch((cause: unknown) => cause)
     if (!error || bytes === 0) reserve.bytes = bytes
     if (error || isSpent) reserve.releasedAtMs = this.clock.now()
     this.setShortage('reserve', reserve.bytes === 0 && (isSpent || isDiskFull(error)) ? reserveMissing(error) : null)
