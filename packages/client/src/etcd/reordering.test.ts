@@ -59,6 +59,12 @@ it('messages keep the order of their calls, through any handle of the channel', 
   expect(written).toEqual(['1', '2', '3', '4'])
 })
 
+it('channels of one name in different namespaces do not wait for each other', async () => {
+  const { etcd, store } = reversingEtcd()
+  await etcd.settle(Promise.all(['a/', 'b/'].map((name) => store.namespace(name).channel('chat').publish(name))))
+  expect(etcd.clock.now()).toBe(WRITE_MS)
+})
+
 it('a message that times out or is aborted while it waits is never sent, and holds up no other', async () => {
   const { etcd, store, written } = reversingEtcd()
   const controller = new AbortController()

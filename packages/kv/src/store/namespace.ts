@@ -25,6 +25,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     prefix.previous(await store.put(prefix.key(key), value, options))
   const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
     store.increment(prefix.key(key), by, options)
+  const lines: Pick<PublishLines, 'run'> = { run: (key, options, send) => shared.publishLines.run(prefix.join(key), options, send) }
   const view: Namespace = {
     ...coordinationOf(store, prefix),
     ...shared.jobsIn(prefix),
@@ -84,7 +85,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
     leases: (options) => store.leases(options),
     namespace: (inner) => namespaceOf(store, prefix.join(inner), shared),
-    channel: (channelName, parse) => channelOf(view, shared.publishLines, channelName, parse),
+    channel: (channelName, parse) => channelOf(view, lines, channelName, parse),
     json: (parse) => jsonStore(view, parse),
   }
   return view

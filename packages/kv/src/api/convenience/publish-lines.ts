@@ -1,6 +1,7 @@
 /** Keeps a store's messages in order on a server that may reorder the writes in flight. Each channel then sends one message at a time. */
 import type { BalsaError } from '@balsa/raft'
 import { cannotFinish, Pace, type Waiter } from '@balsa/raft/internal'
+import { keyToString } from '../../backend/byte-string.js'
 import { CallMap } from '../calls/call-map.js'
 import type { Waiting } from '../calls/waiting.js'
 import type { CallOptions } from '../store-types.js'
@@ -27,11 +28,12 @@ export class PublishLines {
     this.#environment = environment
   }
 
-  /** Calls `send` when it cannot overtake the channel's earlier messages. `send` must enforce the options that it gets. */
-  async run(channel: string, options: CallOptions, send: (options: CallOptions) => Promise<unknown>): Promise<unknown> {
+  /** Calls `send` when it cannot overtake earlier messages with this key. `send` must enforce the options that it gets. */
+  async run(key: Uint8Array, options: CallOptions, send: (options: CallOptions) => Promise<unknown>): Promise<unknown> {
     const { clock, commands } = this.#environment
     if (commands.keepsOrder) return send(options)
     const budget = new Budget(this.#environment, 'publish', options)
+    const channel = keyToString(key)
     const line = this.#lines.get(channel) ?? { messages: new CallMap(), pace: new Pace(clock) }
     if (this.#lines.has(channel)) await turnIn(line, ++this.#lastId, budget)
     else this.#lines.set(channel, line)
