@@ -98,7 +98,8 @@ describe('suites', () => {
       return seen.size < seen.add(stateOf(['*.md'], folder).toString('hex')).size
     }
     git('init', '--quiet')
-    expect([isNewAfter('a.ts', '1'), isNewAfter('a.ts', '0'), isNewAfter('c.md', '1')]).toEqual([true, true, false])
+    expect([isNewAfter('a.ts', '1'), isNewAfter('b.ts', '1'), isNewAfter('b.ts', '2')]).toEqual([true, true, true])
+    expect(isNewAfter('c.md', '1')).toBe(false)
     git('add', '.')
     expect([isNewAfter('c.md', '2'), isNewAfter('c.md', '3'), isNewAfter('a.ts', '2')]).toEqual([true, false, true])
   })
