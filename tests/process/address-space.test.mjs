@@ -28,6 +28,18 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
   })
 }
 
+test('two members that open at once share an address-space limit of 2 GiB', OPTIONS, async (context) => {
+  const { directory, members, write } = await appDirectory(context)
+  write(
+    'app.js',
+    `import { openStore } from 'balsa'
+    const open = (address, at) => openStore({ dataDir: 'data' + at, id: 'a', members: { a: address }, deadlineMs: 60_000 })
+    for (const store of await Promise.all(['${members.a}', '${members.b}'].map(open))) await store.put('key', '').then(() => store.close())`,
+  )
+  const { status, stderr } = spawnSync('sh', [...LIMITED_NODE, 'app.js'], { cwd: directory, encoding: 'utf8', timeout: OPTIONS.timeout })
+  assert.equal(status, 0, stderr)
+})
+
 test('balsad writes and hashes a password under an address-space limit of 2 GiB', OPTIONS, async (context) => {
   const { members, start } = await appDirectory(context)
   const flags = ['--data-dir=data', `--listen-peer-urls=http://${members.a}`, `--listen-client-urls=http://${members.b}`]
@@ -41,9 +53,10 @@ test('balsad writes and hashes a password under an address-space limit of 2 GiB'
     await store.close()
     const body = JSON.stringify({ name: 'user', password: 'password' })
     const added = await fetch(`http://${members.b}/v3/auth/user/add`, { method: 'POST', body })
-    const text = await added.text()
     // Whether the thread fits depends on the release of Node.js.
-    assert.ok(added.ok || /ulimit -v leaves no room/.test(text), text)
+    if (added.ok) return
+    assert.equal(added.status, 503)
+    await balsad.prints(/ulimit -v leaves no room/)
   }
   await Promise.race([load(), balsad.exited.then(() => assert.fail(balsad.output()))])
   balsad.child.kill('SIGTERM')

@@ -41,16 +41,21 @@ function workerFile(): URL | null {
   }
 }
 
+/** The workers that do not run yet. */
+const starting = new Set<Worker>()
+
 /** Starts the worker from its file or its inlined source. Returns the warning to give if it cannot. */
 async function startWorker(port: MessagePort): Promise<Worker | string> {
   if (!mayStartWorkers()) return WORKER_NOT_ALLOWED
-  if (!hasRoomForThread('default')) return NO_ROOM_FOR_WORKER
   const code = workerFile() ?? (await import('./worker-source.js')).workerSource()
   // There is no code only when Balsa runs from its TypeScript sources.
   if (code === null) return NO_WORKER
+  if (!hasRoomForThread('default', starting.size)) return NO_ROOM_FOR_WORKER
   const options = { eval: typeof code === 'string', workerData: port, transferList: [port], ...withoutPreloads(), name: 'balsa' }
   // Avoid `new Worker(variable)`, which makes Turbopack compile every file in this folder as a possible worker.
-  return Reflect.construct(Worker, [code, options]) as Worker
+  const worker = Reflect.construct(Worker, [code, options]) as Worker
+  starting.add(worker)
+  return worker.once('online', () => starting.delete(worker)).once('exit', () => starting.delete(worker))
 }
 
 /** The application's handle to a cluster member in a worker thread. The thread keeps heartbeats going while the application is busy. */

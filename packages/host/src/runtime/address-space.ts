@@ -9,11 +9,12 @@ export const SMALL_CODE_RANGE_MB = 8
 /** The address space that must be free. On Node.js 26 a small thread takes 394 MiB and any other 843, and the heaps need the rest. */
 const NEEDED_BYTES = { small: 512 * MIB, default: 1152 * MIB }
 
-export function hasRoomForThread(size: keyof typeof NEEDED_BYTES): boolean {
+/** `starting` counts the caller's other threads of this size that have not reserved their memory yet. */
+export function hasRoomForThread(size: keyof typeof NEEDED_BYTES, starting = 0): boolean {
   try {
     const limit = /^Max address space +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity
     const usedKib = /^VmSize:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? 0
-    return Number(limit) - 1024 * Number(usedKib) >= NEEDED_BYTES[size]
+    return Number(limit) - 1024 * Number(usedKib) >= (starting + 1) * NEEDED_BYTES[size]
   } catch {
     return true
   }

@@ -82,6 +82,7 @@ export class Passwords {
   readonly #waiting = new FairQueue<Waiting>(MAX_PENDING_JOBS - 1)
   #running: Waiting | null = null
   #closed = false
+  #hasWarned = false
   readonly #decoyKey = randomBytes(SALT_BYTES)
 
   /** Hashes a password. `from` is the client's address, for fair queueing. Rejects with OVERLOADED, TOO_LARGE or STOPPED. */
@@ -132,8 +133,7 @@ export class Passwords {
     if (signal?.aborted === true) return Promise.reject(abandoned())
     if (!mayStartWorkers())
       return Promise.reject(new BalsaError('UNAVAILABLE', notPermitted('hash passwords in a thread', '--allow-worker').message))
-    if (this.#worker === null && !hasRoomForThread('small'))
-      return Promise.reject(new BalsaError('UNSUPPORTED', 'ulimit -v leaves no room for the thread that hashes passwords: raise the limit'))
+    if (this.#worker === null && !hasRoomForThread('small')) return Promise.reject(this.#noRoom())
     return new Promise((resolve, reject) => {
       const [owner, waiting] = [networkOf(from), { job, resolve, reject, unsubscribe: () => signal?.removeEventListener('abort', giveUp) }]
       // Drop abandoned checks. Clients time out and retry, and their old requests would otherwise keep the queue full forever.
@@ -146,6 +146,14 @@ export class Passwords {
       refused?.reject(new BalsaError('OVERLOADED', 'login rejected: too many logins are queued'))
       if (this.#running === null) this.#runNext()
     })
+  }
+
+  /** UNAVAILABLE sends a client to another member. The etcd API reports it as a timeout, so the reason also goes into a warning. */
+  #noRoom(): BalsaError {
+    const message = 'ulimit -v leaves no room for the thread that hashes passwords: raise the limit'
+    if (!this.#hasWarned) process.emitWarning(message, 'BalsaWarning')
+    this.#hasWarned = true
+    return new BalsaError('UNAVAILABLE', message)
   }
 
   #runNext(): void {
