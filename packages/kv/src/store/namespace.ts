@@ -28,6 +28,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   const lines: Pick<PublishLines, 'run'> = { run: (key, options, send) => shared.publishLines.run(prefix.join(key), options, send) }
   const view: Namespace = {
     ...coordinationOf(store, prefix),
+    ...leaseCallsOf(store, prefix),
     ...shared.jobsIn(prefix),
     get: async (key, options) => prefix.entry(await store.get(prefix.key(key), options)),
     async getWithTtl(key, options) {
@@ -75,15 +76,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
       toTxn(transaction)
       return prefix.results(await store.transaction(prefix.transaction(transaction), options))
     },
-    async leaseInfo(id, options) {
-      const info = await store.leaseInfo(id, options)
-      return info === null ? null : { ...info, keys: prefix.keys(info.keys) }
-    },
     compact: (revision, options) => store.compact(revision, options),
-    grantLease: (ttlMs, options) => store.grantLease(ttlMs, options),
-    revokeLease: (id, options) => store.revokeLease(id, options),
-    keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
-    leases: (options) => store.leases(options),
     namespace: (inner) => namespaceOf(store, prefix.join(inner), shared),
     channel: (channelName, parse) => channelOf(view, lines, channelName, parse),
     json: (parse) => jsonStore(view, parse),
@@ -105,6 +98,21 @@ function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {
         },
       },
     )
+}
+
+type LeaseCalls = Pick<Namespace, 'leaseInfo' | 'grantLease' | 'revokeLease' | 'keepLeaseAlive' | 'leases'>
+
+function leaseCallsOf(store: LeaseCalls, prefix: KeyPrefix): LeaseCalls {
+  return {
+    async leaseInfo(id, options) {
+      const info = await store.leaseInfo(id, options)
+      return info === null ? null : { ...info, keys: prefix.keys(info.keys) }
+    },
+    grantLease: (ttlMs, options) => store.grantLease(ttlMs, options),
+    revokeLease: (id, options) => store.revokeLease(id, options),
+    keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
+    leases: (options) => store.leases(options),
+  }
 }
 
 function coordinationOf(store: Coordination, prefix: KeyPrefix): Coordination {
