@@ -183,3 +183,21 @@ it.each(['timer', 'close'])('writes no checkpoint if a deferred write fails at t
   await idle()
   expect((await open(disk.fork())).appliedIndex).toBe(0)
 })
+
+it.each(['a read', 'a snapshot'])(
+  'a writer does not wait for a timer after %s has made many deferred writes',
+  async (cause) => {
+    const engine = await open(new MemoryFileSystem())
+    engine.write(1, () =>
+      engine.deferWrites((batch) => {
+        for (let at = 0; at < 3000; at++) batch.put('sessions', `session${at}`, new Uint8Array(20))
+      }),
+    )
+    if (cause === 'a read') engine.get('sessions', 'session0')
+    else engine.snapshot()
+    // The clock stands still, so no timer starts the checkpoint.
+    await engine.ready()
+    expect(engine.ready()).toBeNull()
+  },
+  10_000,
+)
