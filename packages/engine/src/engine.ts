@@ -223,9 +223,6 @@ export class Engine extends ReadThrough implements Backend {
   }
 
   ready(): Promise<void> | null {
-    const { checkpointer } = this.#usable()
-    // A read or a snapshot makes the deferred writes. They can exceed the limit between batches, when nothing requests a checkpoint.
-    if (checkpointer.isBehind) checkpointer.request()
     if (this.#hasBufferSpace()) return null
     const { clock } = this.#context
     const untilMs = clock.now() + MAX_WAIT_MS
@@ -234,6 +231,8 @@ export class Engine extends ReadThrough implements Backend {
 
   #hasBufferSpace(): boolean {
     const { state, checkpointer, reclaimer } = this.#usable()
+    // A read or a snapshot makes the deferred writes. They can exceed the limit between batches, when nothing requests a checkpoint.
+    if (checkpointer.isBehind) checkpointer.request()
     return state.segments.hasBufferSpace && !checkpointer.isBehind && !reclaimer.isBehind
   }
 
