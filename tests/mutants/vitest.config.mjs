@@ -17,9 +17,15 @@ for (const [url, text] of key === '' ? [] : patchedFiles(mutantOf(key))) {
   sources.set(source, text.replace(/^\/\/# sourceMappingURL=.*$/m, ''))
 }
 
-export default mergeConfig(base, {
-  root: fileURLToPath(new URL('../..', import.meta.url)),
-  // A cached module might lack the patch.
-  test: { experimental: { fsModuleCache: false } },
-  plugins: [{ name: 'mutant', enforce: 'pre', load: (/** @type {string} */ id) => sources.get(id.split('?')[0] ?? id) ?? null }],
-})
+const patchedText = (/** @type {string} */ id) => sources.get(id.split('?')[0] ?? id)
+
+/** @type {import('vitest/config').Plugin} */
+const mutant = {
+  name: 'mutant',
+  enforce: 'pre',
+  load: patchedText,
+  // Vitest caches a compiled module by the text of its source file, which lacks the patch.
+  configureVitest: (vitest) => vitest.experimental_defineCacheKeyGenerator(({ id }) => patchedText(id)),
+}
+
+export default mergeConfig(base, { root: fileURLToPath(new URL('../..', import.meta.url)), plugins: [mutant] })
