@@ -1,4 +1,3 @@
-import type { TransportHandlers } from '@balsa/raft'
 import { keyFromString, ROOT } from '@balsa/kv'
 import { expect, it } from 'vitest'
 import { memberOf } from 'virtual-cluster'
@@ -25,13 +24,7 @@ it('accepts writes and admin calls on every member without using client ports, a
 it.each(['leader', 'follower'] as const)('with a witness, commits within an election timeout after the %s has stopped', async (role) => {
   const cluster = new ServiceCluster()
   // The in-memory network has no connections, so the test reports that they close.
-  const handlers: TransportHandlers[] = []
-  const connect = cluster.network.transport.bind(cluster.network)
-  cluster.network.transport = (id) => {
-    const transport = connect(id)
-    const start = transport.start.bind(transport)
-    return Object.assign(transport, { start: (given: TransportHandlers) => start((handlers[id] = given)) })
-  }
+  const handlers = cluster.recordTransportHandlers()
   for (const id of [1, 2]) await cluster.open(id, [1, 2])
   await cluster.open(3, [])
   await cluster.run(Promise.all(cluster.members.slice(0, 2).map(({ service }) => service.whenReady())))

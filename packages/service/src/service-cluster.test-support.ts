@@ -1,6 +1,6 @@
 import { Client } from '@balsa/client'
 import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine, LocalBackend, SessionStore } from '@balsa/kv'
-import { type Clock, crc32, invariant, MemoryFileSystem, MemoryStreams } from '@balsa/raft'
+import { type Clock, crc32, invariant, MemoryFileSystem, MemoryStreams, type TransportHandlers } from '@balsa/raft'
 import type { RunContext } from '@balsa/raft/internal'
 import { CLUSTER_ID, memberOf, VirtualCluster } from 'virtual-cluster'
 import { MemberService } from './member-service.js'
@@ -62,6 +62,18 @@ export class ServiceCluster extends VirtualCluster {
     })
     this.members.push(member)
     return member
+  }
+
+  /** Returns the transport handlers, by id, of the members that are opened from now on, so that a test can act as their network. */
+  recordTransportHandlers(): readonly TransportHandlers[] {
+    const handlers: TransportHandlers[] = []
+    const connect = this.network.transport.bind(this.network)
+    this.network.transport = (id) => {
+      const transport = connect(id)
+      const start = transport.start.bind(transport)
+      return Object.assign(transport, { start: (given: TransportHandlers) => start((handlers[id] = given)) })
+    }
+    return handlers
   }
 
   /** Stops a member cleanly. To restart it, pass its file system to `open`. */

@@ -87,6 +87,8 @@ export const RULE_VERSIONS = {
   fieldHistory: 6,
   /** The cluster record holds the age of the revisions, so that a retention applies across restarts. */
   revisionAges: 6,
+  /** Peer link: a call can name the term of the leader that it is meant for. */
+  termBoundCalls: 6,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

@@ -6,6 +6,7 @@ import { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { CallOptions } from '../replica/calls.js'
 import { malformedChanges, type MembershipChanged } from '../replica/changes.js'
+import { termBound } from '../replica/peer-calls.js'
 import type { ChangeOptions, Replica } from '../replica/replica.js'
 import type { MemberId } from '../base/types.js'
 
@@ -33,7 +34,8 @@ export function atLeader<Request, Response>(
     const leftMs = Math.min(options.timeoutMs ?? Infinity, (options.untilMs ?? Infinity) - clock.now())
     const timeoutMs = leftMs === Infinity ? DEFAULT_TIMEOUT_MS : Math.max(0, leftMs)
     try {
-      return decode(await replica.callPeer(leaderId, method, encode({ request, timeoutMs }), { ...options, timeoutMs })) as Response
+      const response = await replica.callPeer(leaderId, method, encode({ request, timeoutMs }), termBound({ ...options, timeoutMs }))
+      return decode(response) as Response
     } catch (error) {
       // The leader is stopping, or its release lacks this call. Run the call locally, which fails with an error that names the leader.
       if (error instanceof BalsaError && (error.code === 'UNSUPPORTED' || error.code === 'STOPPED')) return run(request, options)

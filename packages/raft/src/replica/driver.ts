@@ -294,6 +294,7 @@ export class Driver<Result> {
         return routeReplicaMessage(this, from, decodeReplicaMessage(bytes))
       const message = decodeMessage(bytes)
       if (message.from !== from || message.to !== this.core.id) return void this.droppedMessages++
+      if (message.type === 'heartbeat') this.calls.heardLeader(message.term)
       if (message.type === 'heartbeat' && message.term < this.core.term) this.stalls.heardEarlierLeader(from)
       this.input({ type: 'message', message })
     } catch (error) {
@@ -375,6 +376,7 @@ export class Driver<Result> {
   #beginLeading(): void {
     this.#ledTerm = this.core.term
     this.forwardReceiver.lead(this.core.term)
+    this.calls.lead(this.core.term)
     const command = this.#options.firstCommand?.({ index: this.core.lastIndex }) ?? null
     if (command !== null) this.proposals.addFirst(command)
   }

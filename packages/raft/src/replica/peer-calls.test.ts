@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { BalsaError } from '../base/errors.js'
+import { MESSAGE_TYPES } from '../wire/message-codec.js'
+import { replicaMessageType } from '../wire/replica-messages.js'
 import { forwardingCluster } from './forwarding.test-support.js'
-import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER } from './peer-calls.js'
+import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER, termBound } from './peer-calls.js'
 import { bytesOf, textOf } from './word-list.test-support.js'
 
 async function setUp() {
@@ -49,5 +51,51 @@ describe('calls between members', () => {
     expect(await call('any')).toBe('UNAVAILABLE')
     await cluster.restart(callee, { maxClusterVersion: 1 })
     expect(await call('any')).toBe('UNSUPPORTED')
+  })
+})
+
+describe("calls that are bound to the leader's term", () => {
+  /** `call` goes from a follower to the first leader. The follower receives no Raft messages, so it does not learn of later terms. */
+  async function withUninformedFollower(options = {}) {
+    const { cluster, leader, origin } = await forwardingCluster(options)
+    const codes: number[] = []
+    cluster.network.addFilter(({ to, message }) => {
+      if (replicaMessageType(message) === 'call') codes.push(message[0] ?? 0)
+      return to !== origin.id || MESSAGE_TYPES[message[0] ?? 0] === undefined
+    })
+    leader.replica.handlePeerCalls('role', () => bytesOf(leader.replica.role))
+    const call = () => cluster.run(origin.replica.callPeer(leader.id, 'role', bytesOf(''), termBound({})).then(textOf))
+    return { cluster, leader, origin, codes, call }
+  }
+
+  it('reaches the handler of a leader that has stepped down, which can give a definite refusal', async () => {
+    const { cluster, leader, origin, codes, call } = await withUninformedFollower()
+    expect(await call()).toBe('leader')
+    await cluster.run(leader.replica.transferLeadership(cluster.member((origin.id % 3) + 1).id))
+    expect(await call()).toBe('follower')
+    expect(codes).toEqual([68, 68])
+  })
+
+  it('is neither run nor refused by a leader that has restarted', async () => {
+    const { cluster, leader, call } = await withUninformedFollower()
+    await cluster.crash(leader)
+    await cluster.restart(leader)
+    const unknown = { code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('has restarted') }
+    await expect(call()).rejects.toMatchObject(unknown)
+    cluster.member(leader.id).replica.handlePeerCalls('role', () => bytesOf('ran'))
+    await expect(call()).rejects.toMatchObject(unknown)
+  })
+
+  it('is refused for a member that is not the leader', async () => {
+    const { cluster, leader, origin } = await forwardingCluster()
+    origin.replica.handlePeerCalls('echo', (request) => request)
+    const call = leader.replica.callPeer(origin.id, 'echo', bytesOf(''), termBound({}))
+    await expect(cluster.run(call)).rejects.toMatchObject({ code: 'NOT_LEADER' })
+  })
+
+  it('is sent without the term below cluster version 6', async () => {
+    const { codes, call } = await withUninformedFollower({ maxClusterVersion: 5 })
+    expect(await call()).toBe('leader')
+    expect(codes).toEqual([66])
   })
 })

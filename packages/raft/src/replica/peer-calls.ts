@@ -2,10 +2,12 @@ import { BalsaError, messageOf } from '../base/errors.js'
 import { describeId } from '../base/member-names.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
-import type { Member, MemberId } from '../base/types.js'
+import type { Member, MemberId, Term } from '../base/types.js'
+import { hasRule, RULE_VERSIONS } from '../base/version-rules.js'
 import { type Call, type CallResponse, encodeReplicaMessage, newStreamId, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
 import { CallTable } from './call-table.js'
 import { type CallGuards, type CallOptions, isBytes, stopped } from './calls.js'
+import type { ConsensusCore } from './consensus-core.js'
 import { assumedVersion } from './peer-versions.js'
 import { overloaded } from './proposals.js'
 
@@ -14,6 +16,18 @@ export type PeerCallHandler = (request: Uint8Array, from: MemberId) => Uint8Arra
 
 /** Call options that flush the transport, so that the request is sent before `call` returns. */
 export const SEND_AT_ONCE: CallOptions = Object.freeze({})
+
+const TERM_BOUND: unique symbol = Symbol('term bound')
+
+interface PeerCallOptions extends CallOptions {
+  readonly [TERM_BOUND]?: true
+}
+
+/**
+ * Returns options for a call to the current leader that must not run twice. The transport may deliver a duplicate after the leader has
+ * restarted and forgotten the call. Such a call therefore names the leader's term, which a restarted member never leads again.
+ */
+export const termBound = (options: CallOptions): PeerCallOptions => ({ ...options, [TERM_BOUND]: true })
 
 export const MAX_CALL_BYTES = 8 * 1024 * 1024
 export const MAX_CALLS_PER_PEER = 256
@@ -27,6 +41,7 @@ const MAX_STREAMS = 16
 
 interface Parts {
   readonly id: MemberId
+  readonly core: Pick<ConsensusCore, 'term' | 'leaderId'>
   readonly clock: Clock
   readonly random: Random
   readonly transport: Transport
@@ -49,6 +64,10 @@ export class PeerCalls {
   readonly #handlers = new Map<string, PeerCallHandler>()
   readonly #peers = new Map<MemberId, Peer>()
   #stream: number | null = null
+  /** The first term in which this process led. Earlier runs of this member led only lower terms. */
+  #firstLedTerm = Infinity
+  /** A term whose leader has disconnected and sent no heartbeat since. If it has restarted, a bound call's outcome would be unknown. */
+  #interruptedTerm: Term | null = null
   #stopped = false
 
   constructor(parts: Parts) {
@@ -65,13 +84,22 @@ export class PeerCalls {
     }
   }
 
-  call(to: MemberId, method: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const refusal = this.#refusal(to, method, request)
+  lead(term: Term): void {
+    this.#firstLedTerm = Math.min(this.#firstLedTerm, term)
+  }
+
+  call(to: MemberId, method: string, request: Uint8Array, options: PeerCallOptions): Promise<Uint8Array> {
+    const isBound = options[TERM_BOUND] === true
+    const refusal = this.#refusal(to, method, request) ?? (isBound ? this.#refusalUnlessLeader(to, method) : null)
     if (refusal !== null) return Promise.reject(refusal)
     this.#stream ??= newStreamId(this.#parts.random)
     const stream = this.#stream
     const limited = (options.timeoutMs ?? options.untilMs) === undefined ? { ...options, timeoutMs: DEFAULT_TIMEOUT_MS } : options
-    const response = this.#peer(to).outgoing.add(limited, (sequence) => this.#send(to, { type: 'call', stream, sequence, method, request }))
+    const term = isBound && this.#readsTerms(to) ? this.#parts.core.term : null
+    const response = this.#peer(to).outgoing.add(limited, (sequence) => {
+      const call: Call = { type: 'call', stream, sequence, method, request }
+      this.#send(to, term === null ? call : { ...call, term })
+    })
     if (options === SEND_AT_ONCE) this.#parts.transport.flush?.()
     return response
   }
@@ -89,7 +117,13 @@ export class PeerCalls {
     }
   }
 
+  heardLeader(term: Term): void {
+    if (term === this.#interruptedTerm) this.#interruptedTerm = null
+  }
+
   peerLost(id: MemberId): void {
+    const { core } = this.#parts
+    if (id === core.leaderId) this.#interruptedTerm = core.term
     this.#peers.get(id)?.outgoing.failAll(new BalsaError('OUTCOME_UNKNOWN', `the connection was lost: ${mayHaveRun(this.#describe(id))}`))
   }
 
@@ -117,9 +151,24 @@ export class PeerCalls {
     return this.#peer(to).outgoing.size < MAX_CALLS_PER_PEER ? null : overloaded(`${MAX_CALLS_PER_PEER} calls to one member are in flight`)
   }
 
-  async #run(peer: Peer, from: MemberId, { method, request }: Call): Promise<CallResponse['response']> {
+  #refusalUnlessLeader(to: MemberId, method: string): BalsaError | null {
+    const { leaderId, term } = this.#parts.core
+    if (to === leaderId && term !== this.#interruptedTerm) return null
+    return new BalsaError('NOT_LEADER', `cannot call "${method}" on ${this.#describe(to)}: it may no longer be the leader`)
+  }
+
+  /** Assumes no version: over a transport that reports none, the peer may run an earlier release, which would drop the call. */
+  #readsTerms(peer: MemberId): boolean {
+    const { transport, maxVersion } = this.#parts
+    return hasRule(Math.min(transport.peerVersion?.(peer) ?? 1, maxVersion), 'termBoundCalls')
+  }
+
+  async #run(peer: Peer, from: MemberId, { term, method, request }: Call): Promise<CallResponse['response']> {
     const handler = this.#handlers.get(method)
     const member = (): string => this.#describe(this.#parts.id)
+    // This comes before every refusal, because a refusal would tell the caller that no copy of the call has run.
+    if (term !== undefined && term < this.#firstLedTerm)
+      return new BalsaError('OUTCOME_UNKNOWN', `the leader of term ${term} has restarted: ${mayHaveRun(member())}`)
     if (handler === undefined) return new BalsaError('UNSUPPORTED', `${member()} has no handler for "${method}"`)
     if (peer.running >= MAX_CALLS_PER_PEER) return overloaded(`${member()} is running ${MAX_CALLS_PER_PEER} calls of this member`)
     peer.running++
@@ -144,7 +193,8 @@ export class PeerCalls {
     if (this.#stopped) return
     if (to === id) return clock.defer(() => this.receive(id, message))
     const bytes = encodeReplicaMessage(message)
-    transport.send(to, bytes.length > MAX_CONTROL_BYTES ? 'append' : 'control', bytes, REPLICA_MESSAGE_VERSION)
+    const version = 'term' in message ? RULE_VERSIONS.termBoundCalls : REPLICA_MESSAGE_VERSION
+    transport.send(to, bytes.length > MAX_CONTROL_BYTES ? 'append' : 'control', bytes, version)
   }
 
   #describe(id: MemberId): string {

@@ -20,6 +20,7 @@ describe('replica messages', () => {
   it.each<ReplicaMessage>([
     forward,
     { type: 'call', stream: 2 ** 47, sequence: 1, method: 'hash', request: new Uint8Array(20_000).fill(7) },
+    { type: 'call', term: asTerm(300), stream: 3, sequence: 1, method: 'hash', request: Uint8Array.of(7) },
     {
       type: 'forwardResponse',
       term: asTerm(2),

@@ -6,6 +6,7 @@
  *   forwardResponse  65 | term | stream | count | (sequence | index | error, if index is 0)*
  *   call             66 | stream | sequence | string method | bytes request
  *   callResponse     67 | stream | sequence | boolean ok | bytes response, or error
+ *   call with a term 68 | term | stream | sequence | string method | bytes request    (cluster version 6)
  *   error            string code | string message | string hint | leaderId, or 0 | string leaderAddress | string leaderName
  *
  * Numbers are varints. `stream` is a random number that distinguishes the sender's sequence numbers from those before its restart.
@@ -40,6 +41,8 @@ export interface ForwardResponse {
 
 export interface Call {
   readonly type: 'call'
+  /** If present, only the process that led this term may run the call. */
+  readonly term?: Term
   readonly stream: number
   readonly sequence: number
   readonly method: string
@@ -57,7 +60,8 @@ export type ReplicaMessage = Forward | ForwardResponse | Call | CallResponse
 
 const FIRST_TYPE_CODE = 64
 /** The message types, in the order of their wire codes. Only ever append to this list. */
-const TYPES = ['forward', 'forwardResponse', 'call', 'callResponse'] as const
+const TYPES = ['forward', 'forwardResponse', 'call', 'callResponse', 'call'] as const
+const CALL_WITH_TERM_CODE = 68
 const MAX_ERROR_TEXT = 1000
 const writer = new ByteWriter()
 
@@ -72,7 +76,7 @@ export const replicaMessageType = (bytes: Uint8Array): ReplicaMessage['type'] | 
 
 export function encodeReplicaMessage(message: ReplicaMessage): Uint8Array {
   writer.reset()
-  writer.u8(FIRST_TYPE_CODE + TYPES.indexOf(message.type))
+  writer.u8(message.type === 'call' && 'term' in message ? CALL_WITH_TERM_CODE : FIRST_TYPE_CODE + TYPES.indexOf(message.type))
   if ('term' in message) writer.varint(message.term)
   writer.varint(message.stream)
   switch (message.type) {
@@ -126,10 +130,11 @@ export function decodeReplicaMessage(bytes: Uint8Array): ReplicaMessage {
 function readMessage(reader: ByteReader): ReplicaMessage {
   const code = reader.u8('type')
   const type = TYPES[code - FIRST_TYPE_CODE] ?? reader.fail('type', `${code} is unknown`)
-  if (type === 'call' || type === 'callResponse') {
+  if (code === CALL_WITH_TERM_CODE) return { term: asTerm(reader.varint('term')), ...readCall(reader) }
+  if (type === 'call') return readCall(reader)
+  if (type === 'callResponse') {
     const stream = reader.varint('stream')
     const sequence = reader.varint('sequence')
-    if (type === 'call') return { type, stream, sequence, method: reader.string('method'), request: reader.bytes('request') }
     return { type, stream, sequence, response: reader.boolean('ok') ? reader.bytes('response') : readError(reader) }
   }
   const term = asTerm(reader.varint('term'))
@@ -137,6 +142,14 @@ function readMessage(reader: ByteReader): ReplicaMessage {
   if (type === 'forward') return { type, term, stream, floor: reader.varint('floor'), commands: readList(reader, readCommand) }
   return { type, term, stream, outcomes: readList(reader, readOutcome) }
 }
+
+const readCall = (reader: ByteReader): Call => ({
+  type: 'call',
+  stream: reader.varint('stream'),
+  sequence: reader.varint('sequence'),
+  method: reader.string('method'),
+  request: reader.bytes('request'),
+})
 
 function readList<Item>(reader: ByteReader, read: (reader: ByteReader) => Item): Item[] {
   const items: Item[] = []

@@ -10,7 +10,8 @@ import {
   type StoreAnswer,
 } from '@balsa/kv'
 import { BalsaError, type MemberId, type Replica } from '@balsa/raft'
-import { describeId, hasRule } from '@balsa/raft/internal'
+import { describeId, hasRule, termBound } from '@balsa/raft/internal'
+import { describeAdmin } from '../admin/admin-requests.js'
 import type { StoreCallOptions } from '../store/member-store.js'
 import type { LegacyLink } from '../legacy/legacy-link.js'
 import { encodePeerRequest, PEER_METHOD, type PeerRequest } from './peer-protocol.js'
@@ -65,7 +66,8 @@ export class PeerClient {
     const { replica } = this.#options
     const versions = [replica.peerVersion(to), replica.peerVersion(replica.id)]
     if (versions.some((version) => version !== null && !hasRule(version, 'peerCalls'))) return this.#legacyRequest(to, request, untilMs)
-    const bytes = await replica.callPeer(to, PEER_METHOD, encodePeerRequest(request, principal), { untilMs }).catch((error: unknown) => {
+    const options = hasEffect(request) ? termBound({ untilMs }) : { untilMs }
+    const bytes = await replica.callPeer(to, PEER_METHOD, encodePeerRequest(request, principal), options).catch((error: unknown) => {
       if (!(error instanceof BalsaError) || error.code !== 'UNSUPPORTED') throw error
       throw new BalsaError('UNAVAILABLE', `member ${this.#describe(to)} is starting or stopping`, { cause: error })
     })
@@ -87,6 +89,9 @@ export class PeerClient {
     )
   }
 }
+
+const hasEffect = (request: PeerRequest): boolean =>
+  request.type === 'write' || (request.type === 'admin' && describeAdmin(request.admin) !== null)
 
 /** Decodes a response. A malformed one throws OUTCOME_UNKNOWN, because MALFORMED would imply that the call had no effect. */
 function decode(from: () => string, bytes: Uint8Array): ServerResponse {
