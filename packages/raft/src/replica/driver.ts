@@ -294,7 +294,7 @@ export class Driver<Result> {
         return routeReplicaMessage(this, from, decodeReplicaMessage(bytes))
       const message = decodeMessage(bytes)
       if (message.from !== from || message.to !== this.core.id) return void this.droppedMessages++
-      if (message.type === 'heartbeat') this.calls.heardLeader(message.term)
+      if (message.type === 'heartbeat' || message.type === 'appendEntries') this.calls.heardLeader(message.term)
       if (message.type === 'heartbeat' && message.term < this.core.term) this.stalls.heardEarlierLeader(from)
       this.input({ type: 'message', message })
     } catch (error) {

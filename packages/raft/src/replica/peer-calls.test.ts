@@ -86,11 +86,12 @@ describe("calls that are bound to the leader's term", () => {
     await expect(call()).rejects.toMatchObject(unknown)
   })
 
-  it('is refused for a member that is not the leader', async () => {
+  it('is refused for a member that is not the leader, with DEADLINE once a retrying caller must stop', async () => {
     const { cluster, leader, origin } = await forwardingCluster()
     origin.replica.handlePeerCalls('echo', (request) => request)
-    const call = leader.replica.callPeer(origin.id, 'echo', bytesOf(''), termBound({}))
-    await expect(cluster.run(call)).rejects.toMatchObject({ code: 'NOT_LEADER' })
+    const call = (options = {}) => cluster.run(leader.replica.callPeer(origin.id, 'echo', bytesOf(''), termBound(options)))
+    await expect(call()).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: leader.id })
+    await expect(call({ untilMs: cluster.clock.now() })).rejects.toMatchObject({ code: 'DEADLINE' })
   })
 
   it('is sent without the term below cluster version 6', async () => {

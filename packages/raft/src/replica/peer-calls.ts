@@ -66,7 +66,7 @@ export class PeerCalls {
   #stream: number | null = null
   /** The first term in which this process led. Earlier runs of this member led only lower terms. */
   #firstLedTerm = Infinity
-  /** A term whose leader has disconnected and sent no heartbeat since. If it has restarted, a bound call's outcome would be unknown. */
+  /** A term whose leader has been silent since it disconnected. If it has restarted, a bound call's outcome would be unknown. */
   #interruptedTerm: Term | null = null
   #stopped = false
 
@@ -90,7 +90,7 @@ export class PeerCalls {
 
   call(to: MemberId, method: string, request: Uint8Array, options: PeerCallOptions): Promise<Uint8Array> {
     const isBound = options[TERM_BOUND] === true
-    const refusal = this.#refusal(to, method, request) ?? (isBound ? this.#refusalUnlessLeader(to, method) : null)
+    const refusal = this.#refusal(to, method, request) ?? (isBound ? this.#refusalUnlessLeader(to, method, options) : null)
     if (refusal !== null) return Promise.reject(refusal)
     this.#stream ??= newStreamId(this.#parts.random)
     const stream = this.#stream
@@ -151,10 +151,12 @@ export class PeerCalls {
     return this.#peer(to).outgoing.size < MAX_CALLS_PER_PEER ? null : overloaded(`${MAX_CALLS_PER_PEER} calls to one member are in flight`)
   }
 
-  #refusalUnlessLeader(to: MemberId, method: string): BalsaError | null {
-    const { leaderId, term } = this.#parts.core
-    if (to === leaderId && term !== this.#interruptedTerm) return null
-    return new BalsaError('NOT_LEADER', `cannot call "${method}" on ${this.#describe(to)}: it may no longer be the leader`)
+  #refusalUnlessLeader(to: MemberId, method: string, options: CallOptions): BalsaError | null {
+    const { core, guards } = this.#parts
+    if (to === core.leaderId && core.term !== this.#interruptedTerm) return null
+    const message = `cannot call "${method}" on ${this.#describe(to)}: it may no longer be the leader`
+    // Callers retry NOT_LEADER until an attempt reports their deadline.
+    return guards.refusal(options) ?? new BalsaError('NOT_LEADER', message, { leaderId: core.leaderId ?? undefined })
   }
 
   /** Assumes no version: over a transport that reports none, the peer may run an earlier release, which would drop the call. */

@@ -1,6 +1,6 @@
 import { encodeCommand, keyFromString } from '@balsa/kv'
 import type { PacketView } from '@balsa/raft'
-import { replicaMessageType } from '@balsa/raft/internal'
+import { MESSAGE_TYPES, replicaMessageType } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 import { PeerClient } from './peer-client.js'
@@ -52,7 +52,7 @@ it('runs an admin call once, although its duplicate reaches the leader after a r
   expect(restarted.replica.role).toBe('leader')
 })
 
-it('refuses to relay to a leader that has reconnected, until its heartbeat shows that it has not restarted', async () => {
+it('refuses to relay to a leader that has reconnected, until a heartbeat shows that it has not restarted', async () => {
   const { cluster, handlers, leader, follower, peers } = await setUp()
   const write = () => cluster.run(peers.write(leader.replica.id, PUT, cluster.deadline))
   for (const up of [false, true]) handlers[follower.replica.id]?.onPeerState?.(leader.replica.id, up)
@@ -60,4 +60,14 @@ it('refuses to relay to a leader that has reconnected, until its heartbeat shows
   await cluster.clock.advanceAsync(200)
   await write()
   expect(leader.machine.revision).toBe(2)
+})
+
+it('relays again after an append, because a busy leader sends no heartbeats', async () => {
+  const { cluster, handlers, leader, follower, peers } = await setUp()
+  cluster.network.addFilter(({ message }) => MESSAGE_TYPES[message[0] ?? 0] !== 'heartbeat')
+  for (const up of [false, true]) handlers[follower.replica.id]?.onPeerState?.(leader.replica.id, up)
+  const { index } = await cluster.run(leader.replica.propose(PUT))
+  await cluster.until(() => follower.replica.status().lastIndex >= index)
+  await cluster.run(peers.write(leader.replica.id, PUT, cluster.deadline))
+  expect(leader.machine.revision).toBe(3)
 })
