@@ -80,8 +80,13 @@ export const fullSuites = [
   { name: 'process', run: nodeTest('tests/process', { selects: isForGate, env: NO_EXTRA_CAS }) },
 ]
 
-/** @param {string} release */
-const processTestsOn = (release) => program(script('with-node', release, 'node', 'scripts/test.mjs', 'process', 'process-long'), SOAK)
+/**
+ * Each release of Node.js needs its own builds of Balsa's releases. They come first, because npm may need the extra CAs that the process
+ * tests turn off.
+ * @param {string} release
+ */
+const processTestsOn = (release) =>
+  program(script('with-node', release, 'node', 'scripts/test.mjs', 'releases', 'process', 'process-long'), SOAK)
 
 /** @param {import('./soak.mjs').Progress} progress */
 const freshSeeds = ({ seed, folder }) =>
