@@ -95,5 +95,5 @@ describe('exactly once under random faults', () => {
     }
     // Each kind of outcome must occur often, or the test would prove nothing.
     if (SEEDS > 1) for (const outcome of Object.keys(sum) as Outcome[]) expect(sum[outcome]).toBeGreaterThan(50)
-  }, 120_000)
+  })
 })
