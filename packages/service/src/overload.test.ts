@@ -75,6 +75,18 @@ const KINDS: readonly Kind[] = [
   },
   { name: 'updateMany that adds a job', callers: 8, options: { maxInFlight: 4 }, warmUpMs: 5000, call: buy },
   {
+    name: 'job that replaces the one before it',
+    callers: 2,
+    warmUpMs: 3000,
+    call: ({ store }, number) => store.queue('mail').add(number, { once: 'cart/7', replace: true, delayMs: 600_000, deadlineMs: 2000 }),
+  },
+  {
+    name: 'update and put of one key',
+    callers: 2,
+    warmUpMs: 2000,
+    call: ({ store }) => (store.put('k', 'v').catch(() => undefined), store.update('k', (entry) => `${entry?.text()}+`)),
+  },
+  {
     name: 'lock',
     callers: 4,
     call: async ({ store }) => void (await store.lock('printer', { waitMs: 400 })).release(),
@@ -88,9 +100,8 @@ it.each(KINDS)('$name', async ({ name, callers, options, bytesPerMs, warmUpMs = 
   const { successesPerSecond, unknown, refusedAfterMs } = await offer(setup.clock, 10 * capacity, load)
   expect(successesPerSecond).toBeGreaterThan(0.8 * capacity)
   expect(unknown).toBe(0)
-  // The queue of a lock refuses nobody early, because no waiter knows how long the holders will take.
-  const early = refusedAfterMs.filter((ms) => ms < DEADLINE_MS / 2)
-  if (name !== 'lock') expect(early.length).toBeGreaterThan(0.9 * refusedAfterMs.length)
+  // A call is refused only when its own turn no longer fits. A lock's waiter gives up sooner, after `waitMs`.
+  if (name !== 'lock') expect(Math.min(...refusedAfterMs)).toBeGreaterThan(DEADLINE_MS / 4)
 })
 
 it('a burst that fits into its deadline is served whole, also after a stall', async () => {

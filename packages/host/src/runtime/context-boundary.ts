@@ -4,12 +4,15 @@
  */
 import { types } from 'node:util'
 import { bindContext, outsideContext } from './async-context.js'
+import { traced, withCallingFunction } from './update-context.js'
 
 interface Rule {
   /** Runs the method in the caller's context, because it calls the `toJSON` and getters of the caller's values. */
   readonly staysInContext?: true
   /** Also binds the functions in the method's options. */
   readonly bindsOptions?: true
+  /** The method is an update, whose function may make further updates. */
+  readonly isUpdate?: true
   /** How to guard the method's result. */
   readonly returns?: () => Rules
 }
@@ -20,7 +23,8 @@ type Methods = Record<string | symbol, unknown>
 const ITERATOR: Rules = { next: {}, return: {} }
 const ITERABLE: Rule = { returns: () => ({ [Symbol.asyncIterator]: { returns: () => ITERATOR } }) }
 const MIRROR: Rules = { onChange: {}, sync: {}, json: { returns: () => MIRROR } }
-const JSON_VIEW: Rules = { update: { staysInContext: true }, updateMany: { staysInContext: true }, mirror: { returns: () => MIRROR } }
+const JSON_UPDATE: Rule = { staysInContext: true, isUpdate: true }
+const JSON_VIEW: Rules = { update: JSON_UPDATE, updateMany: JSON_UPDATE, mirror: { returns: () => MIRROR } }
 const WORKER: Rule = { bindsOptions: true }
 const QUEUE: Rules = { work: WORKER }
 
@@ -36,6 +40,8 @@ const NAMESPACE: Rules = {
 
 const STORE: Rules = {
   ...NAMESPACE,
+  update: { isUpdate: true },
+  updateMany: { isUpdate: true },
   watch: ITERABLE,
   startWatch: { returns: () => ITERATOR },
   entries: ITERABLE,
@@ -72,15 +78,16 @@ function guard<Value>(object: Value, rules: Rules): Value {
   if (types.isPromise(object)) return object.then((value: unknown) => guard(value, rules)) as Value
   for (const name of Reflect.ownKeys(rules)) {
     if (typeof object[name] !== 'function') continue
-    const { staysInContext, bindsOptions, returns } = rules[name] as Rule
+    const { staysInContext, bindsOptions, isUpdate, returns } = rules[name] as Rule
     // Look up an inherited method at each call, so that a test's spy on the prototype works.
     const holder = (Object.hasOwn(object, name) ? { [name]: object[name] } : Reflect.getPrototypeOf(object)) as Methods
-    const value = (...given: unknown[]): unknown => {
+    const guarded = (...given: unknown[]): unknown => {
       const args = given.map(bindsOptions ? bindOptions : bindContext)
       const call = (): unknown => Reflect.apply(holder[name] as () => unknown, object, args)
       const result = staysInContext ? call() : outsideContext(call)
       return returns === undefined ? result : guard(result, returns())
     }
+    const value = isUpdate ? (...given: unknown[]): unknown => withCallingFunction(() => guarded(...given.map(traced))) : guarded
     Object.defineProperty(object, name, { value, writable: true, configurable: true })
   }
   return object

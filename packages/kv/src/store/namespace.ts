@@ -8,7 +8,6 @@ import { jsonStore } from '../api/convenience/json-store.js'
 import { KeyPrefix } from '../api/convenience/key-prefix.js'
 import { mapIterable, mapWatch } from '../api/convenience/map-iterable.js'
 import { channelOf } from '../api/convenience/channel.js'
-import type { PublishLines } from '../api/convenience/publish-lines.js'
 import type { IncrementOptions, Namespace } from '../api/convenience/types.js'
 import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-attempt.js'
 
@@ -16,7 +15,6 @@ import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-att
 interface Shared {
   readonly jobsIn: (prefix: KeyPrefix) => Jobs
   readonly mirrors: Mirrors
-  readonly publishLines: PublishLines
 }
 
 export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): Namespace {
@@ -25,7 +23,6 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     prefix.previous(await store.put(prefix.key(key), value, options))
   const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
     store.increment(prefix.key(key), by, options)
-  const lines: Pick<PublishLines, 'run'> = { run: (key, options, send) => shared.publishLines.run(prefix.join(key), options, send) }
   const view: Namespace = {
     ...coordinationOf(store, prefix),
     ...leaseCallsOf(store, prefix),
@@ -78,7 +75,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     },
     compact: (revision, options) => store.compact(revision, options),
     namespace: (inner) => namespaceOf(store, prefix.join(inner), shared),
-    channel: (channelName, parse) => channelOf(view, lines, channelName, parse),
+    channel: (channelName, parse) => channelOf(view, channelName, parse),
     json: (parse) => jsonStore(view, parse),
   }
   return view

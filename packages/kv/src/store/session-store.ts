@@ -39,7 +39,8 @@ import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../l
 import type { ConvenienceEnvironment } from '../api/convenience/budget.js'
 import { expiringPut, expiringTransaction, touch } from '../api/convenience/expiring-put.js'
 import { channelOf } from '../api/convenience/channel.js'
-import { getWithTtl, incrementInWindow } from '../api/convenience/time-left.js'
+import { Counters } from '../api/convenience/counters.js'
+import { getWithTtl } from '../api/convenience/time-left.js'
 import { getMany } from '../api/convenience/get-many.js'
 import { jsonStore } from '../api/convenience/json-store.js'
 import { namespaceOf } from './namespace.js'
@@ -57,7 +58,7 @@ import type {
   WindowOptions,
   WithTtl,
 } from '../api/convenience/types.js'
-import { PublishLines } from '../api/convenience/publish-lines.js'
+import { IN_TURN, ordered, type Ordering } from '../api/order/order-option.js'
 import { Updates } from '../api/convenience/updates.js'
 import { JobService } from '../libraries/jobs/job-service.js'
 import type { Jobs } from '../libraries/jobs/types.js'
@@ -129,9 +130,9 @@ export class SessionStore implements Store {
   readonly #maxTxnOperations: number
   readonly #watches: StoreWatches
   readonly #coordinator: Coordinator
-  readonly #convenience: ConvenienceEnvironment & { readonly store: Store }
+  readonly #convenience: ConvenienceEnvironment
   readonly #updates: Updates
-  readonly #publishLines: PublishLines
+  readonly #counters: Counters
   readonly #mirrors: Mirrors
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
@@ -144,33 +145,40 @@ export class SessionStore implements Store {
       attemptTimeoutMs: options.attemptTimeoutMs ?? Number.POSITIVE_INFINITY,
       defaultDeadlineMs: positive(options.deadlineMs ?? DEFAULT_DEADLINE_MS, 'deadlineMs'),
     }
-    this.#calls = new CallQueue(this.#environment, options, (call) => this.#requireOpen(call))
+    const suspensions = new Suspensions(options.mirrorClock ?? options.clock)
+    this.#calls = new CallQueue(this.#environment, suspensions.countingClock(), options, (call, ordering) =>
+      this.#requireOpen(call, ordering),
+    )
     this.#maxTxnOperations = positive(options.maxTxnOperations ?? Number.POSITIVE_INFINITY, 'maxTxnOperations')
     this.#watches = new StoreWatches({
       ...this.#environment,
-      reserveWrite: () => this.#calls.reserveWrite(),
+      order: this.#calls.order,
       // An empty transaction needs no permission on any key.
       revision: async (signal) => (await this.transaction({}, { signal })).revision,
     })
     const commands: Commands = {
       mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
-      keepsOrder: backend.checksOrder !== undefined,
-      reserve: () => this.#calls.reserveWrite(),
+      order: this.#calls.order,
+      requireOpen: (call) => this.#requireOpen(call),
       write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
     }
     this.#convenience = { ...this.#environment, store: this, commands, random: options.random }
     this.#updates = new Updates(this.#convenience)
-    this.#publishLines = new PublishLines(this.#convenience)
-    const suspensions = new Suspensions(options.mirrorClock ?? options.clock)
+    this.#counters = new Counters(this.#convenience, this.#updates)
     this.#mirrors = new Mirrors({
       ...this.#convenience,
+      // A mirror waits for no write. It is the write that waits until the mirror shows it.
+      store: {
+        range: (selection, given = {}) => this.range(selection, ordered(given, IN_TURN)),
+        leaseInfo: (id, given = {}) => this.leaseInfo(id, ordered(given, IN_TURN)),
+      },
       backend,
       suspensions,
       mirrorClock: suspensions.countingClock(),
       query: (query, given) =>
         this.#query(
           'range',
-          given,
+          ordered(given, IN_TURN),
           () => query,
           (answer) => answer,
         ),
@@ -185,8 +193,12 @@ export class SessionStore implements Store {
   }
 
   get(key: BytesLike, options: GetOptions = NO_OPTIONS): Promise<KeyValue | null> {
-    if (this.#environment.backend.batchesGets === true && (options === NO_OPTIONS || isEmpty(options))) return this.#calls.batchedGet(key)
-    if ((options?.revision ?? 0) !== 0) return this.#getAt(key, options)
+    if (this.#environment.backend.batchesGets === true && (options === NO_OPTIONS || isEmpty(options)))
+      return this.#calls.batchedGet(key, this.#getAlone)
+    return (options?.revision ?? 0) === 0 ? this.#getAlone(key, options) : this.#getAt(key, options)
+  }
+
+  readonly #getAlone = (key: BytesLike, options: GetOptions = NO_OPTIONS): Promise<KeyValue | null> => {
     return this.#calls.run('get', options, false, (resolve, reject) => {
       const keyBytes = toKey(key)
       const request: StoreRequest = { type: 'get', key: keyBytes, ...toReadMode(options) }
@@ -294,8 +306,7 @@ export class SessionStore implements Store {
   increment(key: BytesLike, by: number, options: WindowOptions): Promise<WithTtl<number>>
   increment(key: BytesLike, by?: number, options?: IncrementOptions): Promise<number>
   increment(key: BytesLike, by = 1, options: IncrementOptions | WindowOptions = {}): Promise<number | WithTtl<number>> {
-    if (hasWindow(options)) return incrementInWindow(this.#convenience, key, by, options)
-    return this.#updates.increment(key, by, options)
+    return hasWindow(options) ? this.#counters.incrementInWindow(key, by, options) : this.#counters.increment(key, by, options)
   }
 
   update(key: BytesLike, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {
@@ -311,7 +322,7 @@ export class SessionStore implements Store {
   }
 
   namespace(prefix: BytesLike): Namespace {
-    return namespaceOf(this, prefix, { jobsIn: this.#jobs.in, mirrors: this.#mirrors, publishLines: this.#publishLines })
+    return namespaceOf(this, prefix, { jobsIn: this.#jobs.in, mirrors: this.#mirrors })
   }
 
   json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): ConvertingJsonStore<T>
@@ -323,7 +334,7 @@ export class SessionStore implements Store {
   channel<T = unknown>(this: IfJsonChanges<T>, name: string, parse?: undefined): ConvertingChannel<T>
   channel<T = unknown>(name: string, parse?: (value: unknown) => T): Channel<T>
   channel<T>(name: string, parse?: (value: unknown) => T): Channel<T> {
-    return channelOf(this, this.#publishLines, name, parse)
+    return channelOf(this, name, parse)
   }
 
   async transaction(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
@@ -443,6 +454,7 @@ export class SessionStore implements Store {
     this.#failure = error
     // Fail the calls first: abandoning the session would reject the writes that wait for it with STOPPED.
     for (const call of this.#calls.all) call.fail(error)
+    this.#updates.refuseAll(error)
     this.#watches.endAll(error)
     this.#coordinator.fail(error)
     this.#calls.abandonSession()
@@ -468,15 +480,16 @@ export class SessionStore implements Store {
     })
     this.#state = 'closed'
     for (const call of this.#calls.all) call.stop()
+    this.#updates.refuseAll(closed())
     await this.#calls.closeSession()
     await backend.close()
   }
 
-  /** Throws if the store has failed or is closed. A closing store still accepts `revokeLease`, to release its leases and locks. */
-  #requireOpen(call: CallName): void {
+  /** Throws if the store has failed or is closed. A closing store finishes its pending calls, and releases its leases and locks. */
+  #requireOpen(call: CallName, ordering?: Ordering): void {
     if (this.#failure !== null) throw new BalsaError(this.#failure.code, this.#failure.message, this.#failure)
-    if (this.#state === 'open' || (this.#state === 'closing' && call === 'revokeLease')) return
-    throw new BalsaError('STOPPED', 'the store is closed')
+    if (this.#state === 'open' || (this.#state === 'closing' && (call === 'revokeLease' || ordering?.isInTurn))) return
+    throw closed()
   }
 
   #query<Result>(
@@ -509,6 +522,8 @@ export class SessionStore implements Store {
     })
   }
 }
+
+const closed = (): BalsaError => new BalsaError('STOPPED', 'the store is closed')
 
 /** Tolerates options that are not an object, which `checkCall` rejects later. */
 const hasWindow = (options: unknown): options is WindowOptions => typeof options === 'object' && options !== null && 'windowMs' in options

@@ -5,3 +5,19 @@ export const GUARD_STORE: unique symbol = Symbol('guard store')
 
 export const guardedBy = <Store>(clock: Clock & { [GUARD_STORE]?(store: Store): Store }, store: Store): Store =>
   clock[GUARD_STORE]?.(store) ?? store
+
+let updateFunction = 0
+
+/** The id of the update whose function is making the present call, or 0. The host's guard carries it across the function's awaits. */
+export const runningUpdateFunction = (): number => updateFunction
+
+/** Calls `run` as a part of the function of this update. */
+export function asUpdateFunction<Value>(id: number, run: () => Value): Value {
+  const before = updateFunction
+  updateFunction = id
+  try {
+    return run()
+  } finally {
+    updateFunction = before
+  }
+}

@@ -1,13 +1,18 @@
 import { BalsaError, type Clock } from '@balsa/raft'
-import { cannotFinish, Pace } from '@balsa/raft/internal'
+import { CallMap, Line } from '@balsa/raft/internal'
+import { keyToString } from '../../backend/byte-string.js'
+import { CallOrder } from '../order/call-order.js'
+import { EVERYTHING, type Footprint, readFootprint, reading, writeFootprint } from '../order/footprint.js'
+import { type Ordering, orderingOf } from '../order/order-option.js'
+import type { Ticket } from '../order/ticket.js'
+import { turnOf } from '../order/turn-of.js'
 import type { BytesLike, CallOptions, KeyValue } from '../store-types.js'
 import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreRequest } from './backend.js'
 import { Call, type CallEnvironment, type CallOwner } from './call.js'
-import { CallMap } from './call-map.js'
 import { type CallName, checkCall } from './call-options.js'
 import type { ClientSession } from './client-session.js'
-import type { Draft, Reservation } from './commands.js'
+import type { Draft } from './commands.js'
 import { GetBatcher } from './get-batcher.js'
 import { positive, toKey } from './selection.js'
 import { SessionKeeper } from './session-keeper.js'
@@ -28,12 +33,11 @@ export type Reject = (error: BalsaError) => void
 
 /** Requests outside the session, which share one limit on requests in flight. */
 class Lane {
-  readonly waiting = new CallMap<Call, Read>()
+  readonly waiting: Line<Call, Read>
   readonly #inFlight = new CallMap<Call, Read>()
-  readonly #pace: Pace
 
   constructor(clock: Clock) {
-    this.#pace = new Pace(clock)
+    this.waiting = new Line(clock)
   }
 
   get size(): number {
@@ -45,8 +49,9 @@ class Lane {
   }
 
   pump(maxInFlight: number): void {
-    for (let next = this.waiting.first; next !== null && this.#inFlight.size < maxInFlight; next = this.waiting.first) {
-      this.waiting.remove(next.key)
+    while (this.#inFlight.size < maxInFlight) {
+      const next = this.waiting.take()
+      if (next === null) return
       this.#inFlight.add(next.key, next.value)
       next.key.begin(next.value.request)
     }
@@ -57,36 +62,47 @@ class Lane {
     return (this.#inFlight.remove(call) ?? this.waiting.remove(call))?.bytes ?? null
   }
 
-  /** Measures a request that was sent and has been removed. Returns the waiting calls that cannot finish in time. */
-  turnEnded({ deadlineMs }: Call, begunMs: number, isAnswered: boolean): readonly Call[] {
-    return this.#pace.turnEnded({ begunMs, deadlineMs }, isAnswered, this.waiting)
+  /** Measures a request that was sent and has been removed. */
+  turnEnded({ deadlineMs }: Call, begunMs: number, isAnswered: boolean): void {
+    this.waiting.turnEnded({ begunMs, deadlineMs }, isAnswered)
   }
 }
 
-/** Admits a store's calls up to its limits, starts them as slots become free, and owns the session that the writes use. */
+/** Admits a store's calls up to its limits, starts them in order as slots become free, and owns the session that the writes use. */
 export class CallQueue {
+  readonly order: CallOrder
   readonly #environment: CallEnvironment
-  readonly #requireOpen: (call: CallName) => void
+  readonly #requireOpen: (call: CallName, ordering?: Ordering) => void
   readonly #owner: CallOwner
   readonly #keeper: SessionKeeper
   readonly #maxInFlight: number
   readonly #maxCalls: number
   readonly #maxCallBytes: number
   readonly #reads: Lane
-  /** Lease renewals have limits of their own, so that a backlog of other calls costs no lock. */
+  /** Lease renewals have limits of their own, so that a backlog of other calls costs no lock. None is refused before its deadline. */
   readonly #renewals: Lane
   readonly #gets: GetBatcher
   /** The requests of `#gets`. Its gets count against the limits, so these do not. */
   readonly #batches: Lane
   readonly #writes: WriteQueue
   readonly #lines: readonly (WriteQueue | Lane)[]
+  /** The calls that wait for earlier calls, with their sizes in bytes. */
+  readonly #held = new CallMap<Call, number>()
+  #heldBytes = 0
+  #isPumpDue = false
   #bytes = 0
   #onFinished = (): void => undefined
 
   /** `requireOpen` throws if the store no longer accepts the call. */
-  constructor(environment: CallEnvironment, options: SessionStoreOptions, requireOpen: (call: CallName) => void) {
+  constructor(
+    environment: CallEnvironment,
+    countingClock: Clock,
+    options: SessionStoreOptions,
+    requireOpen: (call: CallName, ordering?: Ordering) => void,
+  ) {
     this.#environment = environment
     this.#requireOpen = requireOpen
+    this.order = new CallOrder(environment.clock, environment.backend.checksOrder !== undefined)
     this.#reads = new Lane(environment.clock)
     this.#renewals = new Lane(environment.clock)
     this.#batches = new Lane(environment.clock)
@@ -95,13 +111,13 @@ export class CallQueue {
     this.#maxCallBytes = positive(options.maxCallBytes ?? DEFAULT_MAX_CALL_BYTES, 'maxCallBytes')
     this.#owner = {
       finished: (call, unanswered) => this.#finished(call, unanswered),
-      blockedBy: (call) => this.#writes.blockedBy(call),
+      blockedBy: (call) => (this.#held.get(call) === undefined ? this.#writes.blockedBy(call) : this.#writes.lastError),
       sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
       attemptFailed: (call) => this.#writes.attemptFailed(call),
       retryDue: (call) => this.#writes.retryDue(call),
     }
     const sessionTtlMs = positive(options.sessionTtlMs ?? DEFAULT_SESSION_TTL_MS, 'sessionTtlMs')
-    this.#keeper = new SessionKeeper(this.#environment, options.random, sessionTtlMs, {
+    this.#keeper = new SessionKeeper(this.#environment, countingClock, options.random, sessionTtlMs, {
       onOpen: () => this.#pump(),
       onFailed: (error) => this.#refuseWaitingWrites(error),
     })
@@ -116,7 +132,7 @@ export class CallQueue {
   /** Every call that is waiting or in flight. */
   get all(): Call[] {
     this.#gets.flush()
-    return [...this.#renewals.calls, ...this.#reads.calls, ...this.#batches.calls, ...this.#writes.calls]
+    return [...this.#held.keys(), ...this.#renewals.calls, ...this.#reads.calls, ...this.#batches.calls, ...this.#writes.calls]
   }
 
   /** Validates the call and queues it. An error thrown by `prepare` rejects the call. */
@@ -127,7 +143,8 @@ export class CallQueue {
     prepare: (resolve: (result: Result | Promise<Result>) => void, reject: Reject) => { work: Work; answered: Resolve },
   ): Promise<Result> {
     return new Promise((resolve) => {
-      this.#requireOpen(name)
+      const ordering = orderingOf(options)
+      this.#requireOpen(name, ordering)
       checkCall(name, options)
       const reject: Reject = (error) => resolve(atCaller(error))
       if (options.deadlineMs !== undefined) positive(options.deadlineMs, 'deadlineMs')
@@ -135,31 +152,34 @@ export class CallQueue {
         throw new BalsaError('ABORTED', 'the signal was aborted before the call', { cause: options.signal.reason })
       const { work, answered } = prepare(resolve, reject)
       const lane = name === 'keepLeaseAlive' ? this.#renewals : this.#reads
-      this.#admit(work.bytes, lane === this.#renewals ? lane.size : this.#size)
+      // The held calls may be waiting for a call whose turn has come, so they must not crowd out its steps.
+      if (ordering.isInTurn) this.#admit(work.bytes - this.#heldBytes, this.#size - this.#held.size)
+      else this.#admit(work.bytes, lane === this.#renewals ? lane.size : this.#size)
       this.#bytes += work.bytes
       if ('draft' in work) this.#gets.beforeWrite(work.draft)
       const call = new Call(this.#environment, this.#owner, changes, options, answered, reject)
-      if ('draft' in work) this.#writes.add(call, work.draft, work.bytes)
-      else lane.waiting.add(call, work)
+      call.ticket = this.#ticketFor(work, ordering)
+      if (call.ticket !== null && call.ticket.blocker !== null) return this.#hold(call, call.ticket, work)
+      this.#enqueue(call, work, lane)
       this.#pump()
     })
   }
 
-  /** Queues a get without options. It needs no timer or request of its own. */
-  batchedGet(key: BytesLike): Promise<KeyValue | null> {
+  /** Queues a get without options. Unless it must wait for a write, it needs no timer or request of its own. */
+  batchedGet(key: BytesLike, alone: (key: Uint8Array) => Promise<KeyValue | null>): Promise<KeyValue | null> {
     return new Promise((resolve) => {
       this.#requireOpen('get')
       const bytes = toKey(key)
+      if (this.order.blocksRead(() => reading([keyToString(bytes)]))) return resolve(alone(bytes))
       this.#admit(bytes.length, this.#size)
       this.#gets.add(bytes, resolve)
     })
   }
 
-  reserveWrite(): Reservation {
-    return this.#writes.reserve()
-  }
-
-  writesFinished(): Promise<void> {
+  /** Resolves when the writes and updates so far have ended, except the updates whose functions wait. */
+  async writesFinished(): Promise<void> {
+    const ticket = this.order.enter('read', () => reading(EVERYTHING))
+    await turnOf(this.order, ticket, { deadlineMs: Number.POSITIVE_INFINITY })
     return this.#idle(() => this.#writes.size)
   }
 
@@ -187,16 +207,57 @@ export class CallQueue {
   }
 
   get #size(): number {
-    return this.#renewals.size + this.#reads.size + this.#gets.size + this.#writes.size
+    return this.#held.size + this.#renewals.size + this.#reads.size + this.#gets.size + this.#writes.size
   }
 
   #admit(bytes: number, calls: number): void {
-    const heldBytes = this.#bytes + this.#gets.bytes
-    if (calls >= this.#maxCalls || heldBytes + bytes > this.#maxCallBytes) {
-      throw new BalsaError('OVERLOADED', `${calls} calls with ${heldBytes} bytes are waiting already`, {
+    const pendingBytes = this.#bytes + this.#gets.bytes
+    if (calls >= this.#maxCalls || pendingBytes + bytes > this.#maxCallBytes) {
+      throw new BalsaError('OVERLOADED', `${calls} calls with ${pendingBytes} bytes are waiting already`, {
         hint: 'Await earlier calls before making more.',
       })
     }
+  }
+
+  #ticketFor(work: Work, { isInTurn, footprint }: Ordering): Ticket | null {
+    const { order } = this
+    const keys = (): Footprint => footprint ?? ('draft' in work ? writeFootprint(work.draft) : readFootprint(work.request))
+    if ('draft' in work) return isInTurn ? order.enterSent(keys) : order.enter('write', keys)
+    return isInTurn || order.isIdle ? null : order.enter('read', keys)
+  }
+
+  #hold(call: Call, ticket: Ticket, work: Work): void {
+    this.#held.add(call, work.bytes)
+    this.#heldBytes += work.bytes
+    ticket.wait(call, () => {
+      if (!ticket.begin(this.#environment.clock.now())) return
+      this.#unhold(call)
+      this.#enqueue(call, work, this.#reads)
+      this.#pumpSoon()
+    })
+  }
+
+  /** Returns the size of the call in bytes, or 0 if it was not held. */
+  #unhold(call: Call): number {
+    const bytes = this.#held.remove(call) ?? 0
+    this.#heldBytes -= bytes
+    return bytes
+  }
+
+  #enqueue(call: Call, work: Work, lane: Lane): void {
+    if (!('draft' in work)) return lane.waiting.add(call, work)
+    this.#writes.add(call, work.draft, work.bytes)
+    if (call.ticket !== null) this.order.sent(call.ticket)
+  }
+
+  /** The deadline or signal that has ended one call may end the next one too, whose outcome would be unknown once it was sent. */
+  #pumpSoon(): void {
+    if (this.#isPumpDue) return
+    this.#isPumpDue = true
+    this.#environment.clock.defer(() => {
+      this.#isPumpDue = false
+      this.#pump()
+    })
   }
 
   /** Starts as many waiting calls as the limits allow. */
@@ -210,9 +271,10 @@ export class CallQueue {
   #finished(call: Call, unanswered: boolean): void {
     const line = this.#remove(call)
     // An aborted call says nothing about the load. Nor does one that was retried until it timed out: it has met an outage.
-    if (line !== null && call.begunMs !== null && (!unanswered || (call.hasTimedOut && call.lastError === null)))
-      for (const late of line.turnEnded(call, call.begunMs, !unanswered)) late.refuse(cannotFinish(late))
-    if (unanswered) this.#environment.clock.defer(() => this.#pump())
+    const showsLoad = !unanswered || (call.hasTimedOut && call.lastError === null)
+    if (showsLoad && call.begunMs !== null && line !== this.#renewals) line?.turnEnded(call, call.begunMs, !unanswered)
+    if (call.ticket !== null) this.order.leave(call.ticket)
+    if (unanswered) this.#pumpSoon()
     else this.#pump(line === this.#writes)
     this.#onFinished()
   }
@@ -225,6 +287,7 @@ export class CallQueue {
       this.#bytes -= bytes
       return line
     }
+    this.#bytes -= this.#unhold(call)
     return null
   }
 

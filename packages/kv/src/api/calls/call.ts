@@ -1,4 +1,6 @@
-import { BalsaError, type Clock, invariant, offAbort, onAbort, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
+import { type CancelReason, PendingCall } from '@balsa/raft/internal'
+import type { Ticket } from '../order/ticket.js'
 import type { CommandResult } from '../../model/result.js'
 import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
@@ -64,26 +66,17 @@ type CallState = { readonly name: 'queued' } | { readonly name: 'active'; readon
 const QUEUED: CallState = { name: 'queued' }
 const SETTLED: CallState = { name: 'settled' }
 
-let lastId = 0
-
 /**
  * One request, from its first attempt to its outcome. `undecided` counts the attempts that were sent and not definitely refused. A write
  * reports a refusal only if that count is 0, because an undecided attempt may have taken effect or may do so later.
  */
-export class Call {
-  /** The call's key in a CallMap. Use it for nothing else, because all stores share the counter. */
-  readonly id: number = ++lastId
-  readonly madeMs: number
-  readonly deadlineMs: number
+export class Call extends PendingCall {
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
   /** Whether the request changes state, so that its outcome can be unknown. */
   readonly #isWrite: boolean
   readonly #resolve: (answer: StoreAnswer) => void
   readonly #reject: (error: BalsaError) => void
-  readonly #signal: AbortSignal | undefined
-  readonly #onAbort = (): void => this.#aborted()
-  readonly #deadlineTimer: Timer | null
   readonly #attempts = new Map<number, Attempt | null>()
   #nextAttempt = 1
   #timer: Timer | null = null
@@ -95,6 +88,8 @@ export class Call {
   hasTimedOut = false
   /** Set when a write is sent in a session; null for other requests. */
   stamp: Sending | null = null
+  /** The call's position in its store's order. Null for a read that waits for nothing. */
+  ticket: Ticket | null = null
 
   constructor(
     environment: CallEnvironment,
@@ -104,16 +99,12 @@ export class Call {
     resolve: (answer: StoreAnswer) => void,
     reject: (error: BalsaError) => void,
   ) {
+    super(environment.clock, { deadlineMs: options.deadlineMs ?? environment.defaultDeadlineMs, signal: options.signal })
     this.#environment = environment
     this.#owner = owner
     this.#isWrite = isWrite
     this.#resolve = resolve
     this.#reject = reject
-    this.deadlineMs = options.deadlineMs ?? environment.defaultDeadlineMs
-    this.madeMs = environment.clock.now()
-    this.#signal = options.signal
-    if (this.#signal !== undefined) onAbort(this.#signal, this.#onAbort)
-    this.#deadlineTimer = Number.isFinite(this.deadlineMs) ? environment.clock.setTimer(this.deadlineMs, () => this.#expired()) : null
   }
 
   get lastError(): BalsaError | null {
@@ -150,6 +141,11 @@ export class Call {
   refuse(error: BalsaError): void {
     invariant(this.#undecided === 0, 'a refused call cannot take effect')
     this.#settle(() => this.#reject(error), true)
+  }
+
+  protected cancel(reason: CancelReason, cause: unknown): void {
+    if (reason === 'DEADLINE') this.#expired()
+    else this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause }), 'the call was aborted before the response arrived')
   }
 
   #try(request: StoreRequest): void {
@@ -248,14 +244,12 @@ export class Call {
   #expired(): void {
     this.hasTimedOut = true
     const cause = this.#lastError ?? this.#owner.blockedBy(this)
-    const text = `no answer within ${this.deadlineMs} ms${cause === null ? '' : `; last error: ${cause.code}: ${cause.message}`}`
-    const hint = cause?.hint ?? 'Check that a majority of the members is running and reachable.'
+    const isHeld = (this.ticket?.blocker ?? null) !== null
+    const reason = `no answer within ${this.deadlineMs} ms${isHeld ? ', as the call still waited for earlier calls of its store' : ''}`
+    const text = cause === null ? reason : `${reason}; last error: ${cause.code}: ${cause.message}`
+    const hint =
+      cause?.hint ?? `Check that a majority of the members is running and reachable${isHeld ? ', and that no key is too busy' : ''}.`
     this.#giveUp(new BalsaError('DEADLINE', text, { hint, ...(cause === null ? {} : { cause }) }), text)
-  }
-
-  #aborted(): void {
-    const cause: unknown = this.#signal?.reason
-    this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause }), 'the call was aborted before the response arrived')
   }
 
   /** Rejects with `refusal`, or with OUTCOME_UNKNOWN if this is a write that may have been applied. */
@@ -270,8 +264,7 @@ export class Call {
     if (this.#state.name === 'settled') return
     this.#state = SETTLED
     this.#timer?.cancel()
-    this.#deadlineTimer?.cancel()
-    if (this.#signal !== undefined) offAbort(this.#signal, this.#onAbort)
+    this.releaseLimits()
     for (const id of [...this.#attempts.keys()]) this.#forget(id)
     if (this.stamp !== null) this.stamp.session.answered(this.stamp.sequence)
     outcome()

@@ -1,27 +1,20 @@
 import { BalsaError } from '@balsa/raft'
 import type { WriteCommand } from '../../model/command.js'
 import type { CommandResult } from '../../model/result.js'
+import type { CallOrder } from '../order/call-order.js'
 import type { CallOptions } from '../store-types.js'
 import type { CallName } from './call-options.js'
 
 /** A write command before it is given its session and sequence number. */
 export type Draft = WriteCommand & { readonly stamp: null }
 
-/** Holds a position in the write queue for a call that must send other requests before its write. Later writes wait behind it. */
-export interface Reservation {
-  /** Runs `write`. The first write that it starts synchronously takes the reserved position; any others queue as usual. */
-  fill<Result>(write: () => Result): Result
-  /** Cancels the reservation, unless a write has already filled it. */
-  release(): void
-}
-
 /** Sends raw commands, for calls that need one command on a current cluster but several requests on an older cluster or etcd. */
 export interface Commands {
   /** Returns false if the cluster version is known to be too old for the feature. */
-  mayHave(rule: 'keyExpiry' | 'lockCommand' | 'windowCounters'): boolean
-  /** Whether the server applies the writes in flight in the order of their calls. etcd does not. */
-  readonly keepsOrder: boolean
-  reserve(): Reservation
+  mayHave(rule: 'counterCommands' | 'keyExpiry' | 'lockCommand' | 'windowCounters'): boolean
+  readonly order: CallOrder
+  /** Throws if the store has failed or is closing. */
+  requireOpen(call: CallName): void
   /** Sends the command exactly once. */
   write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result>
 }

@@ -3,7 +3,6 @@ import { encodeCommand } from '../../model/command.js'
 import { CLIENT_NONCE_BYTES } from '../../model/limits.js'
 import type { CallOptions } from '../store-types.js'
 import type { CommandResult } from '../../model/result.js'
-import { Suspensions } from '../../scheduling/suspensions.js'
 import type { StoreAnswer } from './backend.js'
 import { Call, type CallEnvironment, type CallOwner } from './call.js'
 import { ClientSession } from './client-session.js'
@@ -34,9 +33,10 @@ export class SessionKeeper {
   #opening: Call | null = null
   #keepAliveTimer: Timer | null = null
 
-  constructor(environment: CallEnvironment, random: Random, ttlMs: number, handlers: SessionKeeperHandlers) {
+  /** `countingClock` also counts suspensions of the machine. */
+  constructor(environment: CallEnvironment, countingClock: Clock, random: Random, ttlMs: number, handlers: SessionKeeperHandlers) {
     this.#environment = environment
-    this.#countingClock = new Suspensions(environment.clock).countingClock()
+    this.#countingClock = countingClock
     this.#random = random
     this.#ttlMs = ttlMs
     this.#handlers = handlers

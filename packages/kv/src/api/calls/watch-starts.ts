@@ -1,26 +1,28 @@
 /**
  * Makes a watch report every later write of its own store. A watch without a start revision begins wherever the member is when it opens the
- * watch, so later writes wait until the member has responded. That normally takes one round trip.
+ * watch, so it keeps its ticket in the store's order until the member has responded. That normally takes one round trip.
  *
  * A member can also refuse watches for a long time while it accepts writes, for example at its limit on watches. After MAX_HOLD_MS, one
  * linearizable read therefore fixes the start revision of all waiting watches, and the writes go on.
  */
 import type { Clock, Timer } from '@balsa/raft'
-import type { Reservation } from './commands.js'
+import type { CallOrder } from '../order/call-order.js'
+import { NO_KEYS } from '../order/footprint.js'
+import type { Ticket } from '../order/ticket.js'
 import type { WatchCall } from './watch-call.js'
 
 const MAX_HOLD_MS = 250
 
 export interface WatchStartsEnvironment {
   readonly clock: Clock
-  reserveWrite(): Reservation
+  readonly order: CallOrder
   /** Reads the store's current revision. */
   revision(signal: AbortSignal): Promise<number>
 }
 
 export class WatchStarts {
   readonly #environment: WatchStartsEnvironment
-  readonly #holds = new Map<WatchCall, Reservation>()
+  readonly #holds = new Map<WatchCall, Ticket>()
   #timer: Timer | null = null
   #reading: AbortController | null = null
 
@@ -30,7 +32,10 @@ export class WatchStarts {
 
   /** Holds back the writes that are called from now on, until `release`. */
   hold(watch: WatchCall): void {
-    this.#holds.set(watch, this.#environment.reserveWrite())
+    this.#holds.set(
+      watch,
+      this.#environment.order.enter('watch', () => NO_KEYS),
+    )
     this.#setTimer()
   }
 
@@ -44,7 +49,7 @@ export class WatchStarts {
       this.#timer = null
       this.#reading?.abort()
     }
-    hold.release()
+    this.#environment.order.leave(hold)
   }
 
   #setTimer(): void {

@@ -1,5 +1,5 @@
 /**
- * Sends a store's writes in the order of their calls.
+ * Sends a store's writes in the order in which they are added. `CallOrder` decides when that is.
  *
  * From cluster version 4, the state machine refuses a write until the previous write has a result or lies below `firstUnanswered`. Writes
  * can therefore be pipelined through any member. A write that the client abandons is applied before the next write or never: the next write
@@ -15,16 +15,14 @@
  * A full disk refuses only writes that add data. Such writes are failed if they block a delete, which may free space or release a lock.
  */
 import { type BalsaError, invariant } from '@balsa/raft'
-import { Pace, WriteWindow } from '@balsa/raft/internal'
+import { CallMap, Line, WriteWindow } from '@balsa/raft/internal'
 import { addsData } from '../../model/adds-data.js'
 import { encodeCommand, type WriteStamp } from '../../model/command.js'
-import { isKeyLease } from '../../model/lease-ids.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
 import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
-import { CallMap } from './call-map.js'
 import type { ClientSession } from './client-session.js'
-import type { Draft, Reservation } from './commands.js'
+import type { Draft } from './commands.js'
 import type { SessionKeeper } from './session-keeper.js'
 
 const RETRIES_PER_RESULT = 2
@@ -54,7 +52,7 @@ interface Batch {
 interface Write {
   readonly draft: Draft
   readonly bytes: number
-  /** The write's position in call order. */
+  /** The write's position in that order. */
   readonly number: number
   stage: Stage
 }
@@ -65,8 +63,7 @@ export class WriteQueue {
   readonly #environment: CallEnvironment
   readonly #keeper: Keeper
   readonly #window: WriteWindow
-  readonly #pace: Pace
-  readonly #waiting = new CallMap<Call, Write>()
+  readonly #waiting: Line<Call, Write>
   /** Whether `#waiting` is out of order, because a write with a lower number was appended. */
   #needsSorting = false
   /** The writes that have been sent, in sequence order. All belong to `#batch`. */
@@ -77,10 +74,6 @@ export class WriteQueue {
   #isRejoining = false
   #batch: Batch | null = null
   #nextNumber = 1
-  /** The positions in call order that are reserved for writes not yet submitted (see `Reservation`), lowest first. */
-  readonly #reserved = new Set<number>()
-  /** The number for the next write, while a reservation is being filled. */
-  #filling: number | null = null
   /** When the first and the latest of the current series of NO_SPACE refusals arrived. */
   #fullDisk: { readonly sinceMs: number; heardMs: number } | null = null
 
@@ -88,7 +81,7 @@ export class WriteQueue {
     this.#environment = environment
     this.#keeper = keeper
     this.#window = new WriteWindow(environment.clock, maxInFlight)
-    this.#pace = new Pace(environment.clock)
+    this.#waiting = new Line(environment.clock)
   }
 
   get size(): number {
@@ -105,31 +98,7 @@ export class WriteQueue {
 
   add(call: Call, draft: Draft, bytes: number): void {
     if (this.size === 0) this.#window.reset()
-    // A put with a TTL may have reserved a position and be waiting for this lease grant. The grant goes first, or the two would deadlock.
-    const isPreparation = this.#reserved.size > 0 && draft.type === 'leaseGrant' && isKeyLease(draft.lease)
-    const number = isPreparation ? 0 : (this.#filling ?? this.#nextNumber++)
-    this.#needsSorting ||= isPreparation || this.#filling !== null
-    if (this.#filling !== null) this.#reserved.delete(this.#filling)
-    this.#filling = null
-    this.#waiting.add(call, { draft, bytes, number, stage: 'waiting' })
-  }
-
-  reserve(): Reservation {
-    const number = this.#nextNumber++
-    this.#reserved.add(number)
-    return {
-      fill: (write) => {
-        this.#filling = this.#reserved.has(number) ? number : null
-        try {
-          return write()
-        } finally {
-          this.#filling = null
-        }
-      },
-      release: () => {
-        if (this.#reserved.delete(number)) this.pump()
-      },
-    }
+    this.#waiting.add(call, { draft, bytes, number: this.#nextNumber++, stage: 'waiting' })
   }
 
   /** Removes the call and returns its size in bytes, or null if it is not in this queue. */
@@ -141,11 +110,11 @@ export class WriteQueue {
     return write.bytes
   }
 
-  /** Measures a write that was sent and has been removed. Returns the waiting writes that cannot finish in time. */
-  turnEnded({ deadlineMs, stamp }: Call, begunMs: number, isAnswered: boolean): readonly Call[] {
+  /** Measures a write that was sent and has been removed. */
+  turnEnded({ deadlineMs, stamp }: Call, begunMs: number, isAnswered: boolean): void {
     const turn = { begunMs, deadlineMs, responsesBefore: stamp?.responsesBefore ?? 0 }
     this.#window.ended(turn, isAnswered)
-    return this.#pace.turnEnded(turn, isAnswered, this.#waiting)
+    this.#waiting.turnEnded(turn, isAnswered)
   }
 
   /** Moves a write back to the waiting queue, after its session expired without applying it. */
@@ -157,9 +126,14 @@ export class WriteQueue {
     this.#needsSorting = true
   }
 
+  /** The error that holds up the writes, or null. */
+  get lastError(): BalsaError | null {
+    return this.#oldest?.lastError ?? this.#keeper.lastError
+  }
+
   /** Returns the error that keeps a waiting write from being sent, or null. */
   blockedBy(call: Call): BalsaError | null {
-    return this.#waiting.get(call) !== undefined ? (this.#oldest?.lastError ?? this.#keeper.lastError) : null
+    return this.#waiting.get(call) !== undefined ? this.lastError : null
   }
 
   attemptFailed(call: Call): void {
@@ -189,11 +163,10 @@ export class WriteQueue {
     if (session !== this.#batch?.session || this.#batch.state === 'closed') return
     if (this.#needsSorting) this.#sortWaiting()
     this.#needsSorting = false
-    const [firstReserved = Number.POSITIVE_INFINITY] = this.#reserved
-    for (let next = this.#waiting.first; next !== null; next = this.#waiting.first) {
+    while (this.#inFlight.size < this.#window.size && session.span < MAX_SESSION_RESULTS) {
+      const next = this.#waiting.take()
+      if (next === null) return
       const { key: call, value: write } = next
-      if (write.number > firstReserved || this.#inFlight.size >= this.#window.size || session.span >= MAX_SESSION_RESULTS) break
-      this.#waiting.remove(call)
       this.#inFlight.add(call, write)
       invariant(call.stamp === null, 'a write has one sequence number at a time')
       this.#setStage(write, 'sent')

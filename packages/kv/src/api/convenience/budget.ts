@@ -1,4 +1,6 @@
 import { BalsaError, type Clock, type ErrorCode, type Random } from '@balsa/raft'
+import { type CallLimits, cancelled } from '@balsa/raft/internal'
+import { IN_TURN, ordered } from '../order/order-option.js'
 import { positive } from '../calls/selection.js'
 import { Waiting } from '../calls/waiting.js'
 import type { KeyValueStore } from '../key-value-store.js'
@@ -14,6 +16,8 @@ export interface ConvenienceEnvironment {
   readonly defaultDeadlineMs: number
 }
 
+type BudgetEnvironment = Pick<ConvenienceEnvironment, 'clock' | 'random' | 'defaultDeadlineMs'>
+
 const FIRST_BACKOFF_MS = 4
 const BACKOFF_MS_PER_WRITE = 2
 const MAX_BACKOFF_MS = 250
@@ -25,12 +29,12 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean
 export class Budget {
   readonly totalMs: number
   readonly startMs: number
-  readonly #environment: ConvenienceEnvironment
+  readonly #environment: BudgetEnvironment
   readonly #call: string
   readonly #signal: AbortSignal | undefined
   #retries = 0
 
-  constructor(environment: ConvenienceEnvironment, call: string, { signal, deadlineMs = environment.defaultDeadlineMs }: CallOptions) {
+  constructor(environment: BudgetEnvironment, call: string, { signal, deadlineMs = environment.defaultDeadlineMs }: CallOptions) {
     this.#environment = environment
     this.#call = call
     this.#signal = signal
@@ -47,18 +51,29 @@ export class Budget {
   }
 
   /** The options for the next request. Throws DEADLINE if no time is left. */
-  remaining(): CallOptions {
+  remaining(): CallOptions & { readonly deadlineMs: number } {
     const deadlineMs = this.#leftMs
-    if (deadlineMs <= 0) throw this.#spent()
+    if (deadlineMs <= 0) throw this.spent()
     return this.#signal === undefined ? { deadlineMs } : { deadlineMs, signal: this.#signal }
+  }
+
+  /** Like `remaining`, for a step of a call whose turn has come. */
+  inTurn(): CallOptions {
+    return ordered(this.remaining(), IN_TURN)
+  }
+
+  /** The limits of the next wait. Throws DEADLINE or ABORTED if the budget has ended. */
+  limits(): CallLimits {
+    if (this.#signal?.aborted === true) throw cancelled('ABORTED', this.#signal.reason)
+    return this.remaining()
   }
 
   /** Returns the error to report. The last step of a spent budget knows only its own few milliseconds, and not the conflicts. */
   explain(error: unknown): unknown {
-    return hasCode(error, 'DEADLINE') && !this.hasTime ? this.#spent() : error
+    return hasCode(error, 'DEADLINE') && !this.hasTime ? this.spent() : error
   }
 
-  #spent(): BalsaError {
+  spent(): BalsaError {
     return new BalsaError('DEADLINE', `${this.#call} did not finish within ${this.totalMs} ms (${this.#retries} retries)`, {
       hint: 'Raise deadlineMs, or reduce the number of clients that write this key.',
     })
@@ -73,26 +88,15 @@ export class Budget {
 
   /** Waits for work that sends no request. Rejects with DEADLINE or ABORTED if the budget ends first. */
   async wait<Result>(work: (waiting: Waiting) => Result | Promise<Result>): Promise<Result> {
-    let end = (_: BalsaError): void => undefined
-    const waiting: Waiting = this.limits(() => end(waiting.error))
+    const waiting = new Waiting(this.#environment.clock, this.#call, this.remaining())
     try {
+      if (waiting.isOver) throw waiting.error
       return await new Promise<Result>((resolve, reject) => {
-        end = reject
+        waiting.onEnd = () => reject(waiting.error)
         Promise.resolve(work(waiting)).then(resolve, reject)
       })
     } finally {
       waiting.close()
     }
-  }
-
-  /** Calls `onEnd` when the budget ends, until the result is closed. Throws DEADLINE or ABORTED if it has ended. */
-  limits(onEnd: () => void): Waiting {
-    const waiting = new Waiting(this.#environment.clock, this.#call, this.remaining())
-    if (waiting.isOver) {
-      waiting.close()
-      throw waiting.error
-    }
-    waiting.onEnd = onEnd
-    return waiting
   }
 }

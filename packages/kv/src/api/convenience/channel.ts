@@ -12,13 +12,12 @@ import { hasCode } from './budget.js'
 import { CHANNEL_PREFIX } from './internal-keys.js'
 import { checkReadable } from './json-store.js'
 import { mapWatch, toWatch } from './map-iterable.js'
-import type { PublishLines } from './publish-lines.js'
 import type { Channel, Namespace } from './types.js'
 
 /** The shortest TTL that every cluster version and etcd grant. */
 const KEY_TTL_MS = 1000
 
-export function channelOf<T>(store: Namespace, lines: Pick<PublishLines, 'run'>, name: string, parser?: (value: unknown) => T): Channel<T> {
+export function channelOf<T>(store: Namespace, name: string, parser?: (value: unknown) => T): Channel<T> {
   if (typeof name !== 'string' || name === '') throw invalid('channel: the name must be a string that is not empty')
   const key = toKey(CHANNEL_PREFIX + name)
   const parse = parser ?? ((value: unknown) => value as T)
@@ -39,7 +38,7 @@ export function channelOf<T>(store: Namespace, lines: Pick<PublishLines, 'run'>,
       const text = stringify(message)
       // As in a JSON view, do not wait for an asynchronous parser, so that messages keep their order.
       checkReadable(name, text, parser)?.catch(() => undefined)
-      await lines.run(key, options, (limits) => store.put(key, text, { ...limits, ttlMs: KEY_TTL_MS }))
+      await store.put(key, text, { ...options, ttlMs: KEY_TTL_MS })
     },
     async subscribe(options = {}) {
       checkCall('subscribe', options)

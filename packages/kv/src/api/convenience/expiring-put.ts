@@ -8,6 +8,7 @@ import { type Draft, isUnavailable } from '../calls/commands.js'
 import { putResult } from '../calls/results.js'
 import { invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
 import { guardedPut, guardedResult, guardedTxn, isPlainPut, putOperation, toTransactionResult } from '../calls/transactions.js'
+import { orderingOf } from '../order/order-option.js'
 import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, WriteOptions } from '../store-types.js'
 import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import { writeWithGrantedLeases } from './granted-expiry.js'
@@ -74,5 +75,5 @@ async function write(
   const txn = txnOf()
   const refusal = txnRefusal(txn, MAX_CLUSTER_VERSION)
   if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
-  return writeWithGrantedLeases(environment, txn, budget)
+  return writeWithGrantedLeases(environment, txn, budget, orderingOf(options))
 }

@@ -1,6 +1,9 @@
+import { keyToString } from '../../backend/byte-string.js'
 import { DEFAULT_TXN_OPERATIONS } from '../../model/limits.js'
 import { checkCall } from '../calls/call-options.js'
 import { invalid, toKey } from '../calls/selection.js'
+import { reading } from '../order/footprint.js'
+import { ordered, orderingOf } from '../order/order-option.js'
 import { type BytesLike, KeyValue } from '../store-types.js'
 import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import type { GetManyOptions } from './types.js'
@@ -25,7 +28,9 @@ export async function getMany(
   for (let size = DEFAULT_TXN_OPERATIONS; found.length < keys.length; ) {
     const success = keys.slice(found.length, found.length + size).map((key) => ({ type: 'range', key, revision }) as const)
     try {
-      const read = await environment.store.transaction({ success }, budget.remaining())
+      // The read that fixes the revision waits for the earlier writes to all keys.
+      const whole = revision === 0 && size < keys.length ? { footprint: reading(keys.map((key) => keyToString(key))) } : {}
+      const read = await environment.store.transaction({ success }, ordered(budget.remaining(), { ...orderingOf(options), ...whole }))
       revision ||= read.revision
       for (const result of read.results) {
         const entry = result.type === 'range' ? result.entries[0] : undefined

@@ -3,23 +3,37 @@ import { BalsaError } from '@balsa/raft'
 import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
 import type { CommandResult } from '../../model/result.js'
 import type { PutOperation, Txn, TxnOperation } from '../../model/txn.js'
-import type { Reservation } from '../calls/commands.js'
+import { NO_KEYS, txnFootprint } from '../order/footprint.js'
+import { ordered, type Ordering } from '../order/order-option.js'
+import type { Ticket } from '../order/ticket.js'
+import { turnOf } from '../order/turn-of.js'
 import { type Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 
 /** A put with a TTL above this revokes the key's previous lease. Otherwise a key that is rewritten often would pile up empty leases. */
 const MAX_ORPHAN_TTL_MS = 60_000
 
 /** Grants a lease for each put that has a TTL, and runs the transaction with those leases. */
-export async function writeWithGrantedLeases(environment: ConvenienceEnvironment, txn: Txn, budget: Budget): Promise<CommandResult> {
-  const place = environment.commands.reserve()
+export async function writeWithGrantedLeases(
+  environment: ConvenienceEnvironment,
+  txn: Txn,
+  budget: Budget,
+  { isInTurn }: Ordering,
+): Promise<CommandResult> {
+  const { commands } = environment
+  const { order } = commands
+  if (!isInTurn) commands.requireOpen('transaction')
+  const ticket = isInTurn ? order.enterSent(() => txnFootprint(txn)) : order.enter('write', () => txnFootprint(txn))
   try {
-    return await grantAndWrite(environment, txn, budget, place)
+    // On etcd the wait can be long, and would shorten the TTL. Elsewhere all later writes wait for this one, so it grants its leases first.
+    if (!order.keepsOrder) await turnOf(order, ticket, budget.limits())
+    return await grantAndWrite(environment, txn, budget, ticket)
   } finally {
-    place.release()
+    order.leave(ticket)
   }
 }
 
-async function grantAndWrite(environment: ConvenienceEnvironment, txn: Txn, budget: Budget, place: Reservation): Promise<CommandResult> {
+async function grantAndWrite(environment: ConvenienceEnvironment, txn: Txn, budget: Budget, ticket: Ticket): Promise<CommandResult> {
+  const { commands } = environment
   for (;;) {
     const granted: bigint[] = []
     const unused: bigint[] = []
@@ -35,14 +49,17 @@ async function grantAndWrite(environment: ConvenienceEnvironment, txn: Txn, budg
     })
     try {
       const draft = { type: 'txn', stamp: null, txn: leased } as const
-      const result = await place.fill(() =>
-        environment.commands.write(
-          'transaction',
-          budget.remaining(),
-          (answer) => answer,
-          () => draft,
-        ),
+      await turnOf(commands.order, ticket, budget.limits())
+      // The ticket stands for this write.
+      const options = ordered(budget.remaining(), { isInTurn: true, footprint: NO_KEYS })
+      const written = commands.write(
+        'transaction',
+        options,
+        (answer) => answer,
+        () => draft,
       )
+      commands.order.sent(ticket)
+      const result = await written
       const responses = result.type === 'txn' ? (result.responses ?? []) : []
       const used = new Set(responses.map((response) => (response.type === 'put' ? response.record.lease : 0n)))
       unused.push(...granted.filter((lease) => !used.has(lease)))
@@ -67,7 +84,7 @@ async function mapPuts(txn: Txn, map: (put: PutOperation) => Promise<PutOperatio
 }
 
 async function allExist({ store }: ConvenienceEnvironment, leases: readonly bigint[], budget: Budget): Promise<boolean> {
-  const options = budget.remaining()
+  const options = budget.inTurn()
   return !(await Promise.all(leases.map((lease) => store.leaseInfo(lease, options)))).includes(null)
 }
 
@@ -75,7 +92,7 @@ async function grant({ store, random }: ConvenienceEnvironment, ttlMs: number, b
   const bits = (): number => Math.floor(random.next() * 2 ** 20)
   for (;;) {
     try {
-      return (await store.grantLease(ttlMs, { ...budget.remaining(), id: keyLeaseId(bits() * 2 ** 20 + bits()) })).id
+      return (await store.grantLease(ttlMs, { ...budget.inTurn(), id: keyLeaseId(bits() * 2 ** 20 + bits()) })).id
     } catch (error) {
       if (!hasCode(error, 'LEASE_EXISTS', 'OUTCOME_UNKNOWN')) throw error
       // Only the grant's outcome is unknown: the key was certainly not written. So throw the underlying refusal instead of OUTCOME_UNKNOWN.
@@ -89,14 +106,15 @@ async function grant({ store, random }: ConvenienceEnvironment, ttlMs: number, b
 
 async function leaseOf({ store }: ConvenienceEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
   // Read the value too: from 3.7, etcd omits the lease from a keys-only range.
-  return (await store.get(key, budget.remaining()))?.lease ?? 0n
+  return (await store.get(key, budget.inTurn()))?.lease ?? 0n
 }
 
 async function revokeIfEmpty({ store }: ConvenienceEnvironment, lease: bigint): Promise<void> {
   if (!isKeyLease(lease)) return
   try {
     // Revoke the lease only if it has no keys, because the application may have attached other keys to it.
-    if ((await store.leaseInfo(lease, { keys: true }))?.keys.length === 0) await store.revokeLease(lease)
+    const options = ordered({}, { footprint: NO_KEYS })
+    if ((await store.leaseInfo(lease, { ...options, keys: true }))?.keys.length === 0) await store.revokeLease(lease, options)
   } catch {
     // Ignore the error: the lease still expires by itself.
   }

@@ -2,6 +2,7 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import { unexpectedResponse } from '../calls/transactions.js'
 import { type JsonEvent, keyText, type KeyValue, type WatchEvent, type WatchOptions } from '../store-types.js'
 import { mapIterable, mapWatch } from './map-iterable.js'
+import { andThen, mapAll } from './maybe-promise.js'
 import type { JsonStore, ManyUpdater, Namespace, UpdateOptions } from './types.js'
 import { stringify } from '../../model/json.js'
 import { isInternal } from './internal-keys.js'
@@ -35,20 +36,19 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
     touch: (key, ttlMs, options) => store.touch(key, ttlMs, options),
     async update(key, updater, options) {
       let written: T | undefined
-      await store.update(key, async (current) => encode(key, (written = await updater(read(current))), parser), options)
+      await store.update(key, (current) => andThen(updater(read(current)), (value) => encode(key, (written = value), parser)), options)
       return written as T
     },
     async updateMany(keys: readonly string[], updater: ManyUpdater<(T | undefined)[], readonly unknown[]>, options?: UpdateOptions) {
       checkUpdater(updater)
-      const readAll = (entries: readonly (KeyValue | null)[]): Promise<(T | undefined)[]> =>
-        Promise.all(entries.map(async (entry) => read(entry)))
-      const encoding: EntriesUpdater = async (entries, transaction) => {
-        const values = await updater(await readAll(entries), transaction)
+      const encodeAll = (values: unknown): (string | undefined)[] | Promise<(string | undefined)[]> | undefined => {
         // The store refuses any other result than an array or undefined.
         if (!Array.isArray(values)) return values as undefined
-        return Promise.all(values.map(async (value, at) => (value === undefined ? undefined : encode(keys[at] ?? '', value, parser))))
+        return mapAll(values, (value, at) => (value === undefined ? undefined : encode(keys[at] ?? '', value, parser)))
       }
-      return readAll(await store.updateMany(keys, encoding, options))
+      const encoding: EntriesUpdater = (entries, transaction) =>
+        andThen(mapAll(entries, read), (values) => andThen(updater(values, transaction), encodeAll))
+      return mapAll(await store.updateMany(keys, encoding, options), read)
     },
     entries: (selection = ALL, options = {}) =>
       mapIterable(

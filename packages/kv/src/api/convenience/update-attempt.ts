@@ -6,6 +6,7 @@ import { unexpectedResponse } from '../calls/transactions.js'
 import { type BytesLike, type Condition, type Fence, KeyValue, type Operation } from '../store-types.js'
 import type { Budget, ConvenienceEnvironment } from './budget.js'
 import { getMany } from './get-many.js'
+import { andThen } from './maybe-promise.js'
 import type { Prediction } from './predicted-entry.js'
 import type { Store } from './types.js'
 
@@ -29,7 +30,10 @@ export interface Update {
 }
 
 /** What a function saw of a key: the entry that was read, or the value that an earlier update is writing (null for a delete). */
-export type Seen = { readonly entry: KeyValue | null } | ({ readonly predicted: Uint8Array | null } & Prediction)
+export type Seen = { readonly entry: KeyValue | null } | Predicted
+type Predicted = { readonly predicted: Uint8Array | null } & Prediction
+
+export const isPredicted = (seen: Seen): seen is Predicted => 'predicted' in seen
 
 /** What a function asks for. */
 export interface Changes {
@@ -42,20 +46,10 @@ export interface Changes {
 
 export const isEmpty = ({ values, added }: Changes): boolean => added.length === 0 && values.every((value) => value === undefined)
 
-/** Returns the resulting entries, or null after a conflict. */
-export async function tryUpdate(environment: ConvenienceEnvironment, update: Update): Promise<Entries | null> {
-  const entries = await readKeys(environment, update.keys, update.budget)
-  const changes = await update.budget.wait(() => runUpdater(update, entries))
-  if (isEmpty(changes)) return entries
-  const seen = entries.map((entry) => ({ entry }))
-  const written = await writeChanges(environment, update, seen, changes)
-  return written && withWritten(entries, written)
-}
-
 export async function readKeys(environment: ConvenienceEnvironment, keys: readonly Uint8Array[], budget: Budget): Promise<Entries> {
   const [key] = keys
-  if (key === undefined || keys.length > 1) return getMany(environment, keys, budget.remaining())
-  return [await environment.store.get(key, budget.remaining())]
+  if (key === undefined || keys.length > 1) return getMany(environment, keys, budget.inTurn())
+  return [await environment.store.get(key, budget.inTurn())]
 }
 
 /** Returns the new entries by the keys' indexes, or null after a conflict. Confirms the predictions in `seen`. */
@@ -79,7 +73,7 @@ export async function writeChanges(
       success: [...predicted.map(({ key }) => metadataOf(key)), ...operations, ...added],
       failure: fences.map(({ key }) => metadataOf(key)),
     },
-    budget.remaining(),
+    budget.inTurn(),
   )
   if (!succeeded) {
     if (results[0]?.type === 'range' && results[0].entries[0]?.createRevision !== fence?.createRevision) throw refusalError('FENCED')
@@ -112,7 +106,8 @@ function isStill(key: Uint8Array, seen: Seen): Condition {
   return seen.predicted === null ? { key, modRevision: 0 } : { key, value: seen.predicted }
 }
 
-export async function runUpdater({ keys, updater }: Update, entries: Readonly<Entries>): Promise<Changes> {
+/** Returns a promise only if the function does. */
+export function runUpdater({ keys, updater }: Update, entries: Readonly<Entries>): Changes | Promise<Changes> {
   const added: Operation[] = []
   const deleted = new Set<number>()
   const ttls = new Map<number, number>()
@@ -127,7 +122,7 @@ export async function runUpdater({ keys, updater }: Update, entries: Readonly<En
     if (at < 0) throw invalid(`updateMany: ${method} takes one of the updated keys`)
     return at
   }
-  const returned = await updater([...entries], {
+  const running = updater([...entries], {
     add(...operations) {
       requireRunning()
       added.push(...operations)
@@ -135,18 +130,20 @@ export async function runUpdater({ keys, updater }: Update, entries: Readonly<En
     delete: (key) => void deleted.add(indexOf(key, 'delete')),
     expire: (key, ttlMs) => void ttls.set(indexOf(key, 'expire'), toNumber(ttlMs, 'ttlMs', 1)),
   })
-  hasReturned = true
-  const found: unknown = returned
-  if (found !== undefined && !(Array.isArray(found) && found.length === keys.length)) {
-    const given = Array.isArray(found) ? found.length : describeValue(found)
-    throw invalid(`updateMany: the updater must return undefined or an array of ${keys.length} values, not ${given}`)
-  }
-  const values = keys.map((_, at) => {
-    const value = returned?.[at]
-    if (value === null || (value === undefined && deleted.has(at))) return null
-    if (value === undefined) return ttls.has(at) ? entries[at]?.value : undefined
-    if (deleted.has(at)) throw invalid(`updateMany: the key at index ${at} is both deleted and given a value`)
-    return toBytes(value, 'value')
+  return andThen(running, (returned) => {
+    hasReturned = true
+    const found: unknown = returned
+    if (found !== undefined && !(Array.isArray(found) && found.length === keys.length)) {
+      const given = Array.isArray(found) ? found.length : describeValue(found)
+      throw invalid(`updateMany: the updater must return undefined or an array of ${keys.length} values, not ${given}`)
+    }
+    const values = keys.map((_, at) => {
+      const value = returned?.[at]
+      if (value === null || (value === undefined && deleted.has(at))) return null
+      if (value === undefined) return ttls.has(at) ? entries[at]?.value : undefined
+      if (deleted.has(at)) throw invalid(`updateMany: the key at index ${at} is both deleted and given a value`)
+      return toBytes(value, 'value')
+    })
+    return { values, ttls, added }
   })
-  return { values, ttls, added }
 }

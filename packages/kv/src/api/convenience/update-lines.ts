@@ -1,142 +1,131 @@
 /**
- * The updates that wait for busy keys. Without lines, n concurrent updates of one key take about n * n / 2 attempts.
- *
- * An update joins the lines of all its keys at once, so that two updates cannot wait for each other. When it is first in all of them, it
- * starts a round (update-round.ts), and takes along the updates behind it in one of these lines.
+ * Runs a store's updates in call order. When an update's turn has come, it starts a round (update-round.ts), and takes along the updates
+ * behind it on its busiest key.
  */
-import { type Clock, invariant } from '@balsa/raft'
-import { cannotFinish, Pace, type WaitingLine, WriteWindow } from '@balsa/raft/internal'
-import { DEFAULT_TXN_OPERATIONS } from '../../model/limits.js'
-import { CallMap } from '../calls/call-map.js'
+import type { BalsaError } from '@balsa/raft'
+import { CallMap, runningUpdateFunction } from '@balsa/raft/internal'
+import { keyToString } from '../../backend/byte-string.js'
+import type { CallOrder } from '../order/call-order.js'
+import { itemAfter } from '../order/key-index.js'
+import type { Ticket } from '../order/ticket.js'
 import type { ConvenienceEnvironment } from './budget.js'
-import type { Entries, Update } from './update-attempt.js'
-import { runRound } from './update-round.js'
+import { FunctionRun } from './function-run.js'
+import { PausedFunctions } from './paused-functions.js'
+import { MAX_ROUND_SIZE, RoundLimits } from './round-limits.js'
+import type { Entries, Seen, Update } from './update-attempt.js'
+import { Round } from './update-round.js'
 import { WaitingUpdate } from './waiting-update.js'
-
-/** A round has at most this many updates and, unless its first update has more, this many keys. One request can read them. */
-const ROUND_SIZE = DEFAULT_TXN_OPERATIONS
-
-interface Line {
-  readonly updates: CallMap<WaitingUpdate, null>
-  readonly pace: Pace
-  /** Limits the updates of a round, so that their writes do not outlast their deadlines. */
-  readonly window: WriteWindow
-  /** `window.responses` when the line's last round began. */
-  responsesBefore: number
-}
 
 export class UpdateLines {
   readonly #environment: ConvenienceEnvironment
-  readonly #clock: Clock
-  readonly #lines = new Map<string, Line>()
-  /** The keys whose lines have changed since they were last advanced. */
-  readonly #changed = new Set<string>()
-  #lastId = 0
+  readonly #order: CallOrder
+  readonly #functions: PausedFunctions
+  readonly #pending = new CallMap<{ readonly id: number }, WaitingUpdate>()
+  readonly #limits = new WeakMap<NonNullable<Ticket['line']>, RoundLimits>()
+  /** The updates that may be able to start a round. */
+  #due: WaitingUpdate[] = []
 
   constructor(environment: ConvenienceEnvironment) {
     this.#environment = environment
-    this.#clock = environment.clock
+    this.#order = environment.commands.order
+    this.#functions = new PausedFunctions(this.#order)
   }
 
-  /** Whether updates wait for any of these keys. */
-  isBusy(names: readonly string[]): boolean {
-    return names.some((name) => this.#lines.has(name))
-  }
-
-  /** Runs the update after those that wait for its keys, and repeats it after conflicts. */
+  /** Runs the update after the earlier calls on its keys, and repeats it after conflicts. */
   run(update: Update): Promise<Entries> {
-    const waiting: WaitingUpdate = new WaitingUpdate(++this.#lastId, update, (isServed) => this.#leave(waiting, isServed))
-    for (const name of update.names) {
-      if (!this.#lines.has(name)) this.#lines.set(name, emptyLine(this.#clock))
-      this.#line(name).updates.add(waiting, null)
-    }
-    this.#advanceSoon(update.names)
+    const waiting: WaitingUpdate = new WaitingUpdate(
+      this.#environment.clock,
+      update,
+      () => this.#enter(update),
+      () => this.#settled(waiting),
+    )
+    this.#pending.add(waiting, waiting)
+    const caller = this.#pending.get({ id: runningUpdateFunction() })
+    if (caller !== undefined) this.#functions.called(caller, waiting)
+    this.#wait(waiting)
     return waiting.result
   }
 
-  #leave(waiting: WaitingUpdate, isServed: boolean): void {
-    const { names } = waiting.update
-    const lines = names.map((name) => this.#line(name))
-    for (const { updates } of lines) updates.remove(waiting)
-    this.#advanceSoon(names)
-    const { begunMs, deadlineMs } = waiting
-    if (begunMs === null) return
-    for (const { updates, pace, window, responsesBefore } of lines) {
-      const turn = { begunMs, deadlineMs, responsesBefore }
-      window.ended(turn, isServed)
-      for (const late of pace.turnEnded(turn, isServed, waitingIn(updates))) late.fail(cannotFinish(late))
-    }
+  /** Rejects the pending updates. One whose write is in flight gets the outcome of that write. */
+  refuseAll(error: BalsaError): void {
+    for (const key of this.#pending.keys()) this.#pending.get(key)?.refuse(error)
   }
 
-  /** Defers the next rounds, so that callers who make their next update at once are part of them. */
-  #advanceSoon(names: readonly string[]): void {
-    if (this.#changed.size === 0) this.#clock.defer(() => this.#advance())
-    for (const name of names) this.#changed.add(name)
+  #enter({ names, fence }: Update): Ticket {
+    // The write refuses a malformed fence.
+    const reads = fence?.key instanceof Uint8Array ? [keyToString(fence.key)] : []
+    return this.#order.enter('update', () => ({ reads, writes: names }))
   }
 
-  #advance(): void {
-    const names = [...this.#changed]
-    this.#changed.clear()
-    for (const name of names) {
-      const first = this.#lines.get(name)?.updates.first?.key
-      if (first === undefined) this.#lines.delete(name)
-      else if (!first.isInRound && first.update.names.every((each) => this.#line(each).updates.first?.key === first)) this.#start(first)
+  #wait(waiting: WaitingUpdate): void {
+    waiting.ticket.wait(waiting, () => this.#startSoon(waiting))
+    if (waiting.ticket.blocker === null) this.#startSoon(waiting)
+    else this.#functions.blocked(waiting)
+  }
+
+  #settled(waiting: WaitingUpdate): void {
+    this.#pending.remove(waiting)
+    this.#functions.settled(waiting)
+    this.#order.leave(waiting.ticket)
+  }
+
+  /** Defers the round, so that the updates of this event-loop iteration are part of it. */
+  #startSoon(waiting: WaitingUpdate): void {
+    if (waiting.round === null && this.#due.push(waiting) === 1) this.#environment.clock.defer(() => this.#startRounds())
+  }
+
+  #startRounds(): void {
+    // An update that its line refuses makes the next one due.
+    for (const waiting of this.#due) {
+      const { ticket, round } = waiting
+      if (round === null && !ticket.hasLeft && ticket.blocker === null && ticket.begin(this.#environment.clock.now())) this.#start(waiting)
     }
+    this.#due = []
   }
 
   #start(first: WaitingUpdate): void {
-    const lines = first.update.names.map((name) => this.#line(name))
-    const longest = lines.reduce((a, b) => (b.updates.size > a.updates.size ? b : a))
-    longest.responsesBefore = longest.window.responses
-    // A server that reorders the writes of a round would fail most of their conditions.
-    const round = first.runsAlone || !this.#environment.commands.keepsOrder ? [first] : this.#roundOf(first, longest)
-    for (const waiting of round) waiting.isInRound = true
-    void runRound(this.#environment, round).then(() => {
-      for (const waiting of round) {
-        waiting.isInRound = false
-        if (!waiting.isSettled) this.#advanceSoon(waiting.update.names)
+    const { line } = first.ticket
+    const limits = (line && this.#limits.get(line)) ?? new RoundLimits(this.#environment.clock)
+    if (line !== null) this.#limits.set(line, limits)
+    const updates = this.#roundOf(first, limits.size)
+    const round = new Round(this.#environment, updates, limits, (waiting, seen) => this.#runFunction(waiting, seen))
+    for (const waiting of updates) waiting.round = round
+    void round.run().then(() => {
+      for (const waiting of updates) {
+        waiting.round = null
+        waiting.ticket.begunMs = null
+        if (!waiting.isSettled) this.#startSoon(waiting)
       }
     })
   }
 
-  /** Returns `first` and the updates behind it in a line, up to one that also waits for an update outside the round. */
-  #roundOf(first: WaitingUpdate, { updates, window }: Line): WaitingUpdate[] {
-    const round: WaitingUpdate[] = []
-    const lastOfKey = new Map<string, WaitingUpdate>()
-    const nextOfKey = (name: string): WaitingUpdate | undefined => {
-      const [line, last] = [this.#line(name).updates, lastOfKey.get(name)]
-      return (last === undefined ? line.first : line.after(last))?.key
-    }
-    for (let next: WaitingUpdate | undefined = first; next !== undefined && round.length < window.size; next = updates.after(next)?.key) {
-      const { names } = next.update
-      const keys = lastOfKey.size + names.filter((name) => !lastOfKey.has(name)).length
-      if (next !== first && (next.isInRound || keys > ROUND_SIZE || names.some((name) => nextOfKey(name) !== next))) break
+  /** Returns `first` and the updates behind it, up to one that also waits for a call outside the round. */
+  #roundOf(first: WaitingUpdate, size: number): WaitingUpdate[] {
+    const busiest = first.update.names.map((name) => this.#order.updates.of(name)).reduce((a, b) => (b.length > a.length ? b : a), [])
+    const round = [first]
+    const tickets = new Set([first.ticket])
+    const keys = new Set(first.update.names)
+    for (let ticket = itemAfter(busiest, first.ticket); ticket !== undefined && round.length < size; ticket = itemAfter(busiest, ticket)) {
+      const next = ticket.call as WaitingUpdate
+      for (const name of next.update.names) keys.add(name)
+      if (next.round !== null || keys.size > MAX_ROUND_SIZE || !this.#order.waitsOnlyFor(ticket, tickets)) break
       round.push(next)
-      for (const name of names) lastOfKey.set(name, next)
+      tickets.add(ticket)
     }
     return round
   }
 
-  #line(name: string): Line {
-    const line = this.#lines.get(name)
-    invariant(line !== undefined, 'a line lasts until it has been seen empty')
-    return line
+  #runFunction(waiting: WaitingUpdate, seen: readonly Seen[]): FunctionRun {
+    const onPause = (): void => {
+      if (!waiting.isSettled) this.#functions.paused(waiting)
+    }
+    const onEnd = (): void => {
+      this.#functions.functionEnded(waiting)
+      waiting.round?.wake()
+      if (waiting.isSettled || !waiting.ticket.hasLeft) return
+      waiting.ticket = this.#enter(waiting.update)
+      this.#wait(waiting)
+    }
+    return new FunctionRun(this.#environment.clock, waiting.update, waiting.id, seen, { onPause, onEnd })
   }
 }
-
-const emptyLine = (clock: Clock): Line => ({
-  updates: new CallMap(),
-  pace: new Pace(clock),
-  window: new WriteWindow(clock, ROUND_SIZE),
-  responsesBefore: 0,
-})
-
-/** The updates of a line whose turn has not begun. */
-const waitingIn = (updates: Line['updates']): WaitingLine<WaitingUpdate> => ({
-  get first() {
-    let next = updates.first
-    while (next !== null && !next.key.isWaiting) next = updates.after(next.key)
-    return next
-  },
-  keys: () => updates.keys().filter(({ isWaiting }) => isWaiting),
-})

@@ -2,145 +2,174 @@
  * Runs several updates of a busy key on one read, so that the key changes more than once per round trip.
  *
  * The functions run in order. Each sees what the earlier ones have returned, and its write is sent without waiting for theirs. Every
- * write is a transaction of its own, whose conditions hold only if its keys have the values that its function saw. So no update depends on
- * the outcome of another.
+ * write is a transaction of its own, whose conditions hold only if its keys have the values that its function saw.
  *
  * Only that transaction confirms a predicted value. If a function fails on such a value, reads its revisions, or does not replace it, the
- * round ends, and the function runs again at the start of the next. So does one that waits for I/O, because what it reads there might lack
- * the earlier writes of the round.
+ * round waits for its writes, and runs the function again on the entries that they have stored. It does the same for a function that waits
+ * for I/O, because what that function reads there might lack the earlier writes. A write that fails ends the round.
  */
 import { BalsaError } from '@balsa/raft'
-import type { KeyValue } from '../store-types.js'
 import type { ConvenienceEnvironment } from './budget.js'
-import { copyEntry, predictedEntry } from './predicted-entry.js'
-import { type Changes, type Entries, isEmpty, readKeys, runUpdater, type Seen, withWritten, writeChanges } from './update-attempt.js'
-import type { WaitingUpdate } from './waiting-update.js'
+import type { FunctionRun, RunOutcome } from './function-run.js'
+import { RoundKeys } from './round-keys.js'
+import type { RoundLimits } from './round-limits.js'
+import { type Changes, isEmpty, isPredicted, readKeys, type Seen, withWritten, writeChanges } from './update-attempt.js'
+import type { RoundControl, WaitingUpdate } from './waiting-update.js'
 
-/** A transaction's condition repeats each predicted value, so the round ends at a larger one. */
+/** A transaction's condition repeats each predicted value, so no function runs on a larger one. */
 const MAX_PREDICTED_BYTES = 64 * 1024
 
-/** A function that has not returned after this many microtasks counts as waiting for I/O. A JSON view needs about twenty. */
-const MAX_MICROTASKS = 50
+type RunFunction = (waiting: WaitingUpdate, seen: readonly Seen[]) => FunctionRun
 
-/** Resolves when every update has settled or waits again. Never rejects. */
-export async function runRound(environment: ConvenienceEnvironment, updates: readonly WaitingUpdate[]): Promise<void> {
-  const [first] = updates
-  if (first !== undefined) await new Round(environment, first).run(updates)
-}
-
-class Round {
+export class Round implements RoundControl {
+  wake = (): void => undefined
   readonly #environment: ConvenienceEnvironment
+  readonly #updates: readonly WaitingUpdate[]
   readonly #first: WaitingUpdate
-  /** What the next function sees, by key. */
-  readonly #keys = new Map<string, Seen>()
-  readonly #writes: Promise<void>[] = []
-  /** Whether further functions would run in vain. */
+  readonly #limits: RoundLimits
+  readonly #runFunction: RunFunction
+  readonly #responsesBefore: number
+  /** Whether writes are applied in the order in which the round makes them. Not on etcd, or where a TTL takes several requests. */
+  readonly #keepsOrder: boolean
+  readonly #keys = new RoundKeys()
+  /** Resolves when the writes so far have ended, to whether all have succeeded. */
+  #written = Promise.resolve(true)
+  #writes = 0
+  #readMs = 0
   #isOver = false
   #hasLostKey = false
 
-  constructor(environment: ConvenienceEnvironment, first: WaitingUpdate) {
+  constructor(environment: ConvenienceEnvironment, updates: readonly WaitingUpdate[], limits: RoundLimits, runFunction: RunFunction) {
     this.#environment = environment
-    this.#first = first
+    this.#updates = updates
+    this.#first = updates[0] as WaitingUpdate
+    this.#limits = limits
+    this.#runFunction = runFunction
+    this.#responsesBefore = limits.window.responses
+    this.#keepsOrder = environment.commands.order.keepsOrder && environment.commands.mayHave('keyExpiry')
   }
 
-  async run(updates: readonly WaitingUpdate[]): Promise<void> {
+  /** Resolves when every update has settled or waits again. Never rejects. */
+  async run(): Promise<void> {
+    await this.#read()
+    for (const [at, waiting] of this.#updates.entries()) {
+      const run = this.#isOpen(waiting) ? await this.#usableRun(waiting) : null
+      if (run === null || run.outcome === null) continue
+      if (at > 0) this.#limits.saved(this.#readMs)
+      if (!this.#keepsOrder && this.#keys.changesCompared(waiting.update, run.outcome)) await this.#written
+      if (this.#isOpen(waiting)) this.#conclude(waiting, run, run.outcome)
+      if (run.hasPaused) this.#runAhead(this.#updates.slice(at + 1))
+    }
+    await this.#written
+    this.#limits.roundEnded(this.#updates.length, this.#updates.filter(({ isSettled }) => isSettled).length)
+    // Another process has written the key. An update whose budget ends meanwhile fails by itself.
+    if (this.#hasLostKey) await this.#first.update.budget.backOff(this.#writes).catch(() => undefined)
+  }
+
+  end(): void {
+    this.#isOver = true
+    this.wake()
+  }
+
+  #isOpen(waiting: WaitingUpdate): boolean {
+    return !this.#isOver && !waiting.isSettled
+  }
+
+  async #read(): Promise<void> {
     const { clock } = this.#environment
     const startMs = clock.now()
-    this.#first.begunMs = startMs
-    await this.#read(updates)
-    const readMs = clock.now() - startMs
-    for (const waiting of updates) {
-      if (this.#isOver) break
-      if (waiting.isSettled) continue
-      waiting.begunMs ??= clock.now() - readMs
-      await this.#turn(waiting)
-    }
-    await Promise.all(this.#writes)
-    // Another process has written the key. An update whose budget ends meanwhile fails by itself.
-    if (this.#hasLostKey) await this.#first.update.budget.backOff(this.#writes.length).catch(() => undefined)
-  }
-
-  async #read(updates: readonly WaitingUpdate[]): Promise<void> {
-    const first = this.#first
-    const keys = new Map(updates.flatMap(({ update }) => update.names.map((name, at) => [name, update.keys[at] as Uint8Array] as const)))
+    const keys = new Map(this.#updates.flatMap(({ update }) => update.names.map((name, at) => [name, update.keys[at] as Uint8Array])))
     try {
-      const entries = await readKeys(this.#environment, [...keys.values()], first.update.budget)
-      for (const [at, name] of [...keys.keys()].entries()) this.#keys.set(name, { entry: entries[at] ?? null })
+      this.#keys.load([...keys.keys()], await readKeys(this.#environment, [...keys.values()], this.#first.update.budget))
+      this.#readMs = clock.now() - startMs
     } catch (error) {
-      this.#isOver = true
-      if (updates.length === 1) return first.fail(error)
-      // The error may concern another update, such as one that lacks a permission.
-      first.runsAlone = true
-      first.waitAgain()
+      this.end()
+      // In a larger round, the error may concern another update, such as one that lacks a permission. The first then runs alone.
+      if (this.#updates.length === 1) this.#first.fail(error)
     }
   }
 
-  async #turn(waiting: WaitingUpdate): Promise<void> {
-    const { update } = waiting
-    const seen = update.names.map((name) => this.#keys.get(name) as Seen)
-    const entries = seen.map((one, at) => entryOf(update.keys[at] as Uint8Array, one))
-    const running = runUpdater(update, entries)
-    const hasWaited = !(await settlesAtOnce(running))
-    // Later functions probably wait too, and would run in vain.
-    if (hasWaited) this.#isOver = true
-    let changes: Changes
-    try {
-      // The race ends the wait for a function that outlasts its deadline.
-      changes = await Promise.race([running, waiting.result as Promise<never>])
-    } catch (error) {
-      return seen.some(isPredicted) && !waiting.isSettled ? this.#repeat(waiting) : waiting.fail(error)
-    }
-    if (waiting.isSettled) return
-    const isUnconfirmable = (one: Seen, at: number): boolean =>
-      'predicted' in one && (hasWaited || one.wasMisread || changes.values[at] === undefined)
-    if (seen.some(isUnconfirmable)) return this.#repeat(waiting)
-    if (isEmpty(changes)) return waiting.succeed(entries)
-    this.#predict(update.names, changes)
-    this.#writes.push(this.#write(waiting, seen, entries, changes))
-  }
-
-  #predict(names: readonly string[], { values }: Changes): void {
-    for (const [at, name] of names.entries()) {
-      const value = values[at]
-      if (value === undefined) continue
-      if (value !== null && value.length > MAX_PREDICTED_BYTES) this.#isOver = true
-      else this.#keys.set(name, { predicted: value === null ? null : new Uint8Array(value), wasMisread: false, confirmed: null })
+  /** Runs the function until it has seen what the round can confirm. Returns null if the update or the round ends first. */
+  async #usableRun(waiting: WaitingUpdate): Promise<FunctionRun | null> {
+    const { clock } = this.#environment
+    for (let needsStored = this.#keys.of(waiting.update).some((seen) => !this.#mayRunOn(seen)); ; needsStored = true) {
+      if (needsStored) await this.#written
+      const startMs = clock.now()
+      const run = waiting.run ?? this.#begin(waiting)
+      if (run === null) return null
+      while (run.outcome === null && this.#isOpen(waiting)) await new Promise<void>((resolve) => (this.wake = resolve))
+      if (!this.#isOpen(waiting)) return null
+      if (this.#keys.canConfirm(waiting.update, run)) return run
+      if (run.hasPaused) this.#limits.lost(clock.now() - startMs)
+      waiting.run = null
     }
   }
 
-  async #write(waiting: WaitingUpdate, seen: readonly Seen[], entries: Entries, changes: Changes): Promise<void> {
+  #mayRunOn(seen: Seen): boolean {
+    return !isPredicted(seen) || (this.#keepsOrder && this.#limits.mayPredict && (seen.predicted?.length ?? 0) <= MAX_PREDICTED_BYTES)
+  }
+
+  #begin(waiting: WaitingUpdate): FunctionRun | null {
+    const { ticket, update } = waiting
+    if (!this.#isOpen(waiting) || (ticket.begunMs === null && !ticket.begin(this.#environment.clock.now(), this.#readMs))) return null
+    waiting.run = this.#runFunction(waiting, this.#keys.of(update))
+    return waiting.run
+  }
+
+  /** Functions that wait, but leave the busy key alone, run side by side. Their results are still taken in order. */
+  #runAhead(later: readonly WaitingUpdate[]): void {
+    const limits = this.#limits
+    for (const waiting of later.slice(0, limits.functionsAtOnce)) {
+      const { update, run } = waiting
+      if (this.#keys.of(update).some(isPredicted)) {
+        limits.functionsAtOnce = 1
+        return
+      }
+      if (run === null || (run.outcome !== null && !this.#keys.canConfirm(update, run))) this.#begin(waiting)
+    }
+    limits.functionsAtOnce *= 2
+  }
+
+  #conclude(waiting: WaitingUpdate, run: FunctionRun, outcome: RunOutcome): void {
+    const earlier = this.#written
+    if ('changes' in outcome && !isEmpty(outcome.changes)) {
+      waiting.run = null
+      this.#written = this.#write(waiting, run, outcome.changes).then(async (isWritten) => (await earlier) && isWritten)
+      return
+    }
+    // No write confirms this result, so it needs entries of one moment. The next round reads those, and keeps the result if they are the same.
+    if (!this.#keys.areOfOneMoment(waiting.update)) return this.end()
+    this.#written = earlier.then((areWritten) => {
+      if (!areWritten) return false
+      if ('error' in outcome) waiting.fail(outcome.error)
+      else waiting.succeed(run.entries)
+      return true
+    })
+  }
+
+  async #write(waiting: WaitingUpdate, { seen, entries }: FunctionRun, changes: Changes): Promise<boolean> {
+    const { update, ticket, deadlineMs } = waiting
+    const turn = { begunMs: ticket.begunMs ?? this.#environment.clock.now(), deadlineMs, responsesBefore: this.#responsesBefore }
+    const confirm = this.#keys.predict(update, changes)
+    this.#writes += 1
     waiting.startWrite()
     try {
-      const written = await writeChanges(this.#environment, waiting.update, seen, changes)
-      if (written !== null) return waiting.succeed(withWritten(entries, written))
+      const written = await writeChanges(this.#environment, update, seen, changes)
+      if (written !== null) {
+        confirm(written)
+        waiting.succeed(withWritten(entries, written))
+        return true
+      }
       this.#hasLostKey ||= waiting === this.#first
-      this.#repeat(waiting)
+      waiting.waitAgain()
     } catch (error) {
-      this.#isOver = true
       // A refusal may be due to the prediction, for example if its conditions make the transaction too large.
-      if (seen.some(isPredicted) && error instanceof BalsaError && error.family === 'refused') this.#repeat(waiting)
+      if (seen.some(isPredicted) && error instanceof BalsaError && error.family === 'refused') waiting.waitAgain()
       else waiting.fail(error)
+    } finally {
+      if (waiting.isSettled) this.#limits.window.ended(turn, update.budget.hasTime)
     }
+    this.end()
+    return false
   }
-
-  #repeat(waiting: WaitingUpdate): void {
-    this.#isOver = true
-    waiting.waitAgain()
-  }
-}
-
-const isPredicted = (seen: Seen): boolean => 'predicted' in seen
-
-async function settlesAtOnce(work: Promise<unknown>): Promise<boolean> {
-  const state = { isSettled: false }
-  const settled = (): void => void (state.isSettled = true)
-  work.then(settled, settled)
-  for (let left = MAX_MICROTASKS; left > 0 && !state.isSettled; left--) await Promise.resolve()
-  return state.isSettled
-}
-
-/** Copies the bytes, because a function may change those of its entries. */
-function entryOf(key: Uint8Array, seen: Seen): KeyValue | null {
-  if ('predicted' in seen) return seen.predicted && predictedEntry(new Uint8Array(key), new Uint8Array(seen.predicted), seen)
-  return seen.entry && copyEntry(seen.entry, new Uint8Array(key), new Uint8Array(seen.entry.value))
 }

@@ -1,33 +1,38 @@
-import type { Waiter } from '@balsa/raft/internal'
-import type { Waiting } from '../calls/waiting.js'
+import { BalsaError, type Clock } from '@balsa/raft'
+import { type CancelReason, PendingCall } from '@balsa/raft/internal'
+import type { Ticket } from '../order/ticket.js'
+import type { FunctionRun } from './function-run.js'
 import type { Entries, Update } from './update-attempt.js'
 
-/** An update in the lines of its keys. It fails at its deadline or signal, unless its write is in flight: that reports its own outcome. */
-export class WaitingUpdate implements Waiter {
-  readonly id: number
+export interface RoundControl {
+  /** Makes the round check whether the function that it waits for has ended, or its update. */
+  wake(): void
+  /** Makes the round begin no further update. */
+  end(): void
+}
+
+/** An update from its call to its outcome. It fails at its deadline or signal, unless its write is in flight: that reports its own outcome. */
+export class WaitingUpdate extends PendingCall {
   readonly update: Update
-  readonly madeMs: number
-  readonly deadlineMs: number
   readonly result: Promise<Entries>
-  /** When its present turn began, or null while it waits for one. */
-  begunMs: number | null = null
-  isInRound = false
-  /** Whether its next round must not include other updates. */
-  runsAlone = false
-  readonly #limits: Waiting
-  readonly #onSettled: (isServed: boolean) => void
+  /** An update that gives up its place gets a new ticket when its function has ended. */
+  ticket: Ticket
+  round: RoundControl | null = null
+  /** A run of the function whose result no round has taken yet. The function never runs twice at the same time. */
+  run: FunctionRun | null = null
+  readonly #onSettled: () => void
   #state: 'pending' | 'writing' | 'settled' = 'pending'
+  /** Why the update must end as soon as it is known to have had no effect. */
+  #refusal: BalsaError | null = null
   #resolve: (entries: Entries) => void = () => undefined
   #reject: (error: unknown) => void = () => undefined
 
   /** Throws DEADLINE or ABORTED if the update's budget has ended. */
-  constructor(id: number, update: Update, onSettled: (isServed: boolean) => void) {
-    this.id = id
+  constructor(clock: Clock, update: Update, enter: () => Ticket, onSettled: () => void) {
+    super(clock, update.budget.limits())
     this.update = update
-    this.madeMs = update.budget.startMs
-    this.deadlineMs = update.budget.totalMs
+    this.ticket = enter()
     this.#onSettled = onSettled
-    this.#limits = update.budget.limits(() => this.#endIfOver())
     this.result = new Promise((resolve, reject) => {
       this.#resolve = resolve
       this.#reject = reject
@@ -38,39 +43,39 @@ export class WaitingUpdate implements Waiter {
     return this.#state === 'settled'
   }
 
-  get isWaiting(): boolean {
-    return this.begunMs === null && !this.isSettled
-  }
-
   startWrite(): void {
     this.#state = 'writing'
   }
 
-  /** Ends a turn that had no effect. */
+  /** Ends a write that had no effect. */
   waitAgain(): void {
-    if (this.isSettled) return
     this.#state = 'pending'
-    this.#endIfOver()
-    this.begunMs = null
+    if (this.#refusal !== null) this.fail(this.#refusal)
   }
 
   succeed(entries: Entries): void {
-    if (this.#settle(true)) this.#resolve(entries)
+    if (this.#settle()) this.#resolve(entries)
   }
 
   fail(error: unknown): void {
-    if (this.#settle(this.update.budget.hasTime)) this.#reject(this.update.budget.explain(error))
+    if (this.#settle()) this.#reject(this.update.budget.explain(error))
   }
 
-  #endIfOver(): void {
-    if (this.#state === 'pending' && this.#limits.isOver) this.fail(this.#limits.error)
+  refuse(error: BalsaError): void {
+    this.#refusal ??= error
+    if (this.#state === 'pending') this.fail(error)
   }
 
-  #settle(isServed: boolean): boolean {
+  protected cancel(reason: CancelReason, cause: unknown): void {
+    this.refuse(reason === 'DEADLINE' ? this.update.budget.spent() : new BalsaError('ABORTED', 'the update was aborted', { cause }))
+  }
+
+  #settle(): boolean {
     if (this.isSettled) return false
     this.#state = 'settled'
-    this.#limits.close()
-    this.#onSettled(isServed)
+    this.releaseLimits()
+    this.#onSettled()
+    this.round?.wake()
     return true
   }
 }

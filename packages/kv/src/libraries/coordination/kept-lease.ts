@@ -1,4 +1,6 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { lockFootprint } from '../../api/order/footprint.js'
+import { ordered } from '../../api/order/order-option.js'
 import type { GrantOptions } from '../../api/store-types.js'
 import type { CoordinationEnvironment, LeaseCalls } from './environment.js'
 import type { Lease } from './types.js'
@@ -47,8 +49,8 @@ export class KeptLease implements Lease {
   #reason: (() => BalsaError) | null = null
   #holderTimer: Timer | null = null
   readonly #leases: CoordinationEnvironment['leases']
-  /** Whether the lease backs a lock. A lock's holder gets a grace period when the store closes. */
-  readonly #isLock: boolean
+  /** The prefix of the lock that the lease backs, or null. A lock's holder gets a grace period when the store closes. */
+  readonly #lock: Uint8Array | null
   /** The lease cannot expire before this time, although it can be revoked. */
   #certainUntilMs: number
   /** `Suspensions.totalMs` when the last successful request was sent. `#certainUntilMs` does not count later suspensions. */
@@ -63,7 +65,13 @@ export class KeptLease implements Lease {
   #onRelease = (): void => undefined
 
   /** `sent` is when the grant request was sent. Counting the TTL from then is safe, because the cluster starts counting later. */
-  constructor({ store, clock, leases, suspensions }: CoordinationEnvironment, id: bigint, ttlMs: number, sent: Moment, isLock: boolean) {
+  constructor(
+    { store, clock, leases, suspensions }: CoordinationEnvironment,
+    id: bigint,
+    ttlMs: number,
+    sent: Moment,
+    lock: Uint8Array | null,
+  ) {
     const sentMs = sent.nowMs
     this.#suspendedMs = sent.suspendedMs
     this.#suspensions = suspensions
@@ -71,7 +79,7 @@ export class KeptLease implements Lease {
     this.#store = store
     this.#clock = clock
     this.#leases = leases
-    this.#isLock = isLock
+    this.#lock = lock
     leases.add(this)
     this.id = id
     this.ttlMs = ttlMs
@@ -80,10 +88,15 @@ export class KeptLease implements Lease {
     this.#renewAfter(sentMs)
   }
 
-  static async grant(environment: CoordinationEnvironment, ttlMs: number, options: GrantOptions, isLock = false): Promise<KeptLease> {
+  static async grant(
+    environment: CoordinationEnvironment,
+    ttlMs: number,
+    options: GrantOptions,
+    lock: Uint8Array | null = null,
+  ): Promise<KeptLease> {
     const sent = momentOf(environment)
     const granted = await environment.store.grantLease(ttlMs, options)
-    return new KeptLease(environment, granted.id, granted.ttlMs, sent, isLock)
+    return new KeptLease(environment, granted.id, granted.ttlMs, sent, lock)
   }
 
   get signal(): AbortSignal {
@@ -162,7 +175,7 @@ export class KeptLease implements Lease {
    */
   async close(idle: Promise<void>): Promise<void> {
     this.lose('the store was closed')
-    const stopMs = this.#isLock ? this.ttlMs * MARGIN_SHARE : 0
+    const stopMs = this.#lock === null ? 0 : this.ttlMs * MARGIN_SHARE
     if (stopMs > 0 && this.#releasing === null) await this.#released(Math.min(stopMs, LONGEST_STOP_MS))
     await idle
     if (stopMs <= LONGEST_STOP_MS) await this.release()
@@ -189,9 +202,11 @@ export class KeptLease implements Lease {
    * would afterwards wait out the rest of the TTL although the lock has no holder.
    */
   async #revoke(): Promise<void> {
+    // A lock's lease has one known key, so calls on other keys need not wait for its release.
+    const options = this.#lock === null ? {} : ordered({}, { footprint: lockFootprint(this.#lock, this.id) })
     for (;;) {
       try {
-        await this.#store.revokeLease(this.id)
+        await this.#store.revokeLease(this.id, options)
         return
       } catch (error) {
         // Retry after unknown outcomes and transient errors: revoking twice is harmless. Otherwise the lease is gone or will expire.

@@ -88,7 +88,7 @@ async function tryOnce(
   try {
     const call = waiting.callOptions
     const entered = await enterWithOneCommand(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
-    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { ...call, id: drawLockLease(environment.random) }, true))
+    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { ...call, id: drawLockLease(environment.random) }, prefix))
     const key = queueKey(prefix, lease.id)
     const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
     place = { lease, key, createRevision }
@@ -154,7 +154,7 @@ async function enterWithOneCommand(
   if (commands?.mayHave('lockCommand') !== true) return null
   const id = drawLockLease(random)
   const sent = momentOf(environment)
-  const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sent, true)
+  const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sent, prefix)
   try {
     const draft = { type: 'acquire', stamp: null, key: prefix, value, ttlMs, lease: id } as const
     const { createRevision, isFirst } = await commands.write('lock', call, acquireResult, () => draft)

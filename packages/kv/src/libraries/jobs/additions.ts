@@ -1,17 +1,14 @@
-import { onAbort } from '@balsa/raft'
-import { Waiting } from '../../api/calls/waiting.js'
-import type { CallOptions, KeyValue } from '../../api/store-types.js'
+import type { ProposalLine } from '@balsa/raft/internal'
+import { Budget } from '../../api/convenience/budget.js'
 import type { BatchResult } from './batcher.js'
 import type { JobEnvironment } from './environment.js'
 import { groupOf, holderPath, type Layout, when } from './layout.js'
 import { holdersIn, KeyedManager, mayBeAbandoned } from './keyed-manager.js'
 import type { Transact } from './manage.js'
 import { addJob, enqueue, type NewJob, storeJob } from './moves.js'
+import { addition, change, type QueueCall, type QueueOrder } from './queue-order.js'
 import type { AddedJob, AddOptions } from './types.js'
 import type { QueueWorker, Reservation } from './worker.js'
-
-/** How many unbatched additions to one queue are in flight. More would fill the store's write queue, ahead of all other work. */
-const MAX_UNBATCHED = 64
 
 const isPlain = ({ once, record }: NewJob): boolean => once === undefined && record.coalesce === undefined
 
@@ -19,36 +16,36 @@ const isPlain = ({ once, record }: NewJob): boolean => once === undefined && rec
 export class Additions {
   readonly #environment: JobEnvironment
   readonly #workersOf: (layout: Layout) => Iterable<QueueWorker>
-  /** For each queue or replaced key: its last few unbatched additions. */
-  readonly #turns = new Map<string, Promise<unknown>[]>()
+  readonly #order: QueueOrder
 
-  constructor(environment: JobEnvironment, workersOf: (layout: Layout) => Iterable<QueueWorker>) {
+  constructor(environment: JobEnvironment, order: QueueOrder, workersOf: (layout: Layout) => Iterable<QueueWorker>) {
     this.#environment = environment
+    this.#order = order
     this.#workersOf = workersOf
   }
 
   /** Resolves when all additions so far have been sent. Null if they have been. */
   get sending(): Promise<unknown> | null {
     const { sending } = this.#environment.writes
-    return this.#turns.size === 0 ? sending : Promise.all([sending, ...[...this.#turns.values()].flat()])
+    return this.#order.isIdle ? sending : Promise.all([sending, this.#order.changed()])
   }
 
   async add(layout: Layout, job: NewJob, options: AddOptions): Promise<AddedJob> {
     const { signal, deadlineMs, once, coalesce = '' } = options
-    const manager = (transact: Transact): KeyedManager => new KeyedManager(transact, layout, () => this.#environment.wallMs())
+    let earlier: string | undefined
     if (options.replace === true) {
       const [kind, key] = once === undefined ? (['coalesce', coalesce] as const) : (['once', once] as const)
-      await this.#unbatched(layout, holderPath(kind, key), options, (transact) => manager(transact).replace(job, kind, key))
-      return { id: job.id, added: true }
-    }
-    const send = (refusedBy?: readonly KeyValue[]): Promise<string | undefined> =>
-      this.#unbatched(layout, null, options, (transact) => manager(transact).add(job, refusedBy))
-    let earlier: string | undefined
-    if (signal !== undefined || deadlineMs !== undefined) earlier = await send()
-    else {
-      const { result } = await this.#batched(layout, job)
-      const holders = isPlain(job) ? [] : holdersIn(result)
-      earlier = mayBeAbandoned(layout, job, holders) ? await send(holders) : holders[0]?.text()
+      await this.#inTurn(layout, change(options), options, (manager) => manager.replace(job, kind, key))
+    } else if (signal !== undefined || deadlineMs !== undefined) {
+      earlier = await this.#inTurn(layout, addition(options), options, (manager) => manager.add(job))
+    } else {
+      // The deadline of a batch starts when it is sent.
+      earlier = await this.#order.run(layout, addition(options), { deadlineMs: Infinity }, async (line) => {
+        const { result } = await this.#batched(layout, job)
+        const holders = isPlain(job) ? [] : holdersIn(result)
+        if (!mayBeAbandoned(layout, job, holders)) return holders[0]?.text()
+        return this.#unbatched(layout, line, new Budget(this.#environment, 'add', {}), (manager) => manager.add(job, holders))
+      })
     }
     return { id: earlier ?? job.id, added: earlier === undefined }
   }
@@ -74,41 +71,20 @@ export class Additions {
     return sent
   }
 
-  /** Runs `send` in its turn. Calls with the same `key` run one at a time, so that the last one wins. */
-  #unbatched<Result>(
-    layout: Layout,
-    key: string | null,
-    options: CallOptions,
-    send: (transact: Transact) => Promise<Result>,
-  ): Promise<Result> {
-    const { store, clock, defaultDeadlineMs } = this.#environment
-    const { signal, deadlineMs = defaultDeadlineMs } = options
-    const startMs = clock.now()
-    const names = key === null ? [layout.id] : [layout.id, layout.id + key]
-    const lists = names.map((name) => this.#turns.get(name) ?? [])
-    const ahead = lists.flatMap((list, at) => (at > 0 || list.length >= MAX_UNBATCHED ? list.splice(0, 1) : []))
-    const run = async (): Promise<Result> => {
-      if (ahead.length > 0) await this.#waitFor(Promise.all(ahead), new Waiting(clock, 'add', { signal, deadlineMs }))
-      // An invalid deadline stays as it is, for the store to refuse.
-      const leftMs = (): number => Math.min(deadlineMs, Math.max(1, Math.ceil(startMs + deadlineMs - clock.now())))
-      return send((transaction) => store.transaction(transaction, { ...(signal === undefined ? {} : { signal }), deadlineMs: leftMs() }))
-    }
-    const sent = run()
-    // A turn ends only after the one before it, so that the additions start in the order of their calls.
-    const turn: Promise<unknown> = Promise.allSettled([sent, ...ahead, lists[0]?.at(-1)]).then(() => {
-      for (const name of names) {
-        const list = this.#turns.get(name) ?? []
-        if (list[0] === turn) void list.shift()
-        if (list.length === 0) this.#turns.delete(name)
-      }
-    })
-    names.forEach((name, at) => this.#turns.set(name, [...(lists[at] ?? []), turn]))
-    return sent
+  #inTurn<Result>(layout: Layout, call: QueueCall, options: AddOptions, send: (manager: KeyedManager) => Promise<Result>): Promise<Result> {
+    const budget = new Budget(this.#environment, 'add', options)
+    return this.#order.run(layout, call, budget.limits(), (line) => this.#unbatched(layout, line, budget, send))
   }
 
-  async #waitFor(turn: Promise<unknown>, waiting: Waiting): Promise<void> {
-    if (!waiting.isOver) await Promise.race([turn, new Promise<void>((resolve) => onAbort(waiting.signal, () => resolve()))])
-    waiting.close()
-    if (waiting.isOver) throw waiting.error
+  #unbatched<Result>(
+    layout: Layout,
+    line: ProposalLine,
+    budget: Budget,
+    send: (manager: KeyedManager) => Promise<Result>,
+  ): Promise<Result> {
+    const environment = this.#environment
+    const transact: Transact = (transaction) => environment.store.transaction(transaction, budget.remaining())
+    const { deadlineMs: timeoutMs, signal } = budget.limits()
+    return line.run({ timeoutMs, ...(signal && { signal }) }, () => send(new KeyedManager(transact, layout, () => environment.wallMs())))
   }
 }

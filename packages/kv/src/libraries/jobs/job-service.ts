@@ -3,9 +3,10 @@
  * Its tests need a whole store and a calendar, so they are in packages/balsa/src/jobs. The simulator's are in sim/clients/job-workload.ts.
  */
 import { BalsaError } from '@balsa/raft'
+import { checkCall } from '../../api/calls/call-options.js'
 import { invalid } from '../../api/calls/selection.js'
 import { settledWithin } from '../../api/calls/waiting.js'
-import type { ConvenienceEnvironment } from '../../api/convenience/budget.js'
+import { Budget, type ConvenienceEnvironment } from '../../api/convenience/budget.js'
 import { absolute, type KeyPrefix } from '../../api/convenience/key-prefix.js'
 import type { CallOptions } from '../../api/store-types.js'
 import { Additions } from './additions.js'
@@ -14,6 +15,7 @@ import { CRON_PREFIX, Layout, type TickData } from './layout.js'
 import { KeyedManager } from './keyed-manager.js'
 import { addJob } from './moves.js'
 import { callbackOf, checkJobCall, checkName, graceOf, newJob, policyOf, settingsOf } from './options.js'
+import { change, LISTING, lookup, type QueueCall, QueueOrder } from './queue-order.js'
 import { checkRule, Schedule } from './schedule.js'
 import type { CronOptions, Job, JobInfo, JobPorts, Jobs, Queue, QueueOptions, Tick, Worker, WorkOptions } from './types.js'
 import { QueueWorker } from './worker.js'
@@ -28,13 +30,15 @@ export class JobService {
   readonly #workers = new Map<string, Set<QueueWorker>>()
   /** The open schedules, by `Layout.id`. */
   readonly #schedules = new Map<string, { readonly pattern: string; readonly schedule: Schedule; readonly worker: Worker }>()
+  readonly #order: QueueOrder
   readonly #additions: Additions
   #isClosing = false
   #isClosed = false
 
   constructor(environment: ConvenienceEnvironment, ports: JobPorts = {}) {
     this.#environment = new JobEnvironment(environment, ports)
-    this.#additions = new Additions(this.#environment, ({ id }) => this.#workers.get(id) ?? [])
+    this.#order = new QueueOrder(environment.clock)
+    this.#additions = new Additions(this.#environment, this.#order, ({ id }) => this.#workers.get(id) ?? [])
   }
 
   readonly in = (namespace: KeyPrefix | null): Jobs => {
@@ -81,14 +85,23 @@ export class JobService {
     const environment = this.#environment
     checkJobCall('queue', options)
     const policy = policyOf('queue', options)
-    const manager = (call: CallOptions = {}): KeyedManager =>
-      new KeyedManager(
+    const inTurn = async <Result>(
+      what: QueueCall,
+      call: CallOptions = {},
+      work: (manager: KeyedManager) => Promise<Result>,
+    ): Promise<Result> => {
+      checkCall('transaction', call)
+      const manager = new KeyedManager(
         (transaction) => environment.store.transaction(transaction, call),
         layout,
         () => environment.wallMs(),
       )
+      return await this.#order.run(layout, what, new Budget(environment, 'queue', call).limits(), () => work(manager))
+    }
     const list: Queue<T>['list'] = (state, call) => ({
-      [Symbol.asyncIterator]: () => manager(call).list(state, true) as AsyncIterator<JobInfo<T>>,
+      async *[Symbol.asyncIterator]() {
+        yield* await inTurn(LISTING, call, (manager) => Promise.resolve(manager.list(state, true) as AsyncGenerator<JobInfo<T>>))
+      },
     })
     return {
       name: layout.name,
@@ -105,14 +118,14 @@ export class JobService {
         return this.#work(() => new QueueWorker(environment, layout, policy, settings, (job) => handler(job as Job<T>)))
       },
       async counts(call) {
-        const { name: _, schedule: __, ...counts } = await manager(call).summary()
+        const { name: _, schedule: __, ...counts } = await inTurn(LISTING, call, (manager) => manager.summary())
         return counts
       },
-      get: (id, call) => manager(call).get(id) as Promise<JobInfo<T> | null>,
+      get: (id, call) => inTurn(lookup(id), call, (manager) => manager.get(id)) as Promise<JobInfo<T> | null>,
       list,
       dead: (call) => list('dead', call),
-      retry: (id, call) => manager(call).retry(id),
-      cancel: (id, call) => manager(call).cancel(id),
+      retry: (id, call) => inTurn(change(id), call, (manager) => manager.retry(id)),
+      cancel: (id, call) => inTurn(change(id), call, (manager) => manager.cancel(id)),
     }
   }
 

@@ -6,7 +6,8 @@ import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { Suspensions } from '../../scheduling/suspensions.js'
 
 /** What mirrors need from their store. */
-export interface MirrorEnvironment extends ConvenienceEnvironment {
+export interface MirrorEnvironment extends Omit<ConvenienceEnvironment, 'store'> {
+  readonly store: Pick<ConvenienceEnvironment['store'], 'range' | 'leaseInfo'>
   /** The clock for ages, TTLs and background timers. It counts suspensions. The deadlines of calls use `clock` instead. */
   readonly mirrorClock: Clock
   readonly suspensions: Suspensions

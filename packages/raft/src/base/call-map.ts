@@ -1,4 +1,4 @@
-import { NumberMap } from '@balsa/raft'
+import { NumberMap } from './number-map.js'
 
 interface Node<Key, Value> {
   readonly key: Key
@@ -22,6 +22,10 @@ export class CallMap<Key extends { readonly id: number }, Value> {
 
   get first(): { readonly key: Key; readonly value: Value } | null {
     return this.#first
+  }
+
+  get last(): { readonly key: Key; readonly value: Value } | null {
+    return this.#last
   }
 
   get(key: Key): Value | undefined {

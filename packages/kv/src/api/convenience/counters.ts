@@ -1,0 +1,132 @@
+/** Implements `increment`. It is one command, unless the cluster is too old for that, or is etcd. */
+import { BalsaError, messageOf } from '@balsa/raft'
+import { parseCounter } from '../../model/counter.js'
+import type { CommandResult } from '../../model/result.js'
+import { ttlRefusal } from '../../model/txn.js'
+import { checkCall } from '../calls/call-options.js'
+import { isUnavailable } from '../calls/commands.js'
+import { incrementResult } from '../calls/results.js'
+import { describeValue, invalid, toKey, toNumber } from '../calls/selection.js'
+import { unexpectedResponse } from '../calls/transactions.js'
+import type { BytesLike } from '../store-types.js'
+import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
+import { readWithTtl } from './time-left.js'
+import type { IncrementOptions, WindowOptions, WithTtl } from './types.js'
+import type { EntriesUpdater } from './update-attempt.js'
+import type { Updates } from './updates.js'
+
+interface Increment {
+  readonly key: Uint8Array
+  readonly by: number
+  /** The TTL of a new key, or 0. */
+  readonly ttlMs: number
+  /** Whether a key without a TTL gets `ttlMs` too. */
+  readonly isWindow: boolean
+}
+
+export class Counters {
+  readonly #environment: ConvenienceEnvironment
+  readonly #updates: Updates
+
+  constructor(environment: ConvenienceEnvironment, updates: Updates) {
+    this.#environment = environment
+    this.#updates = updates
+  }
+
+  async increment(key: BytesLike, by: number, options: IncrementOptions): Promise<number> {
+    checkCall('increment', options)
+    const ttlMs = options.ttlMs === undefined ? 0 : toNumber(options.ttlMs, 'ttlMs', 1)
+    const increment = checked({ key: toKey(key), by, ttlMs, isWindow: false })
+    const budget = new Budget(this.#environment, 'increment', options)
+    const value = this.#environment.commands.mayHave('counterCommands') ? await this.#send(increment, budget, incrementResult) : null
+    return value ?? (await this.#compareAndSwap(increment, budget))
+  }
+
+  async incrementInWindow(key: BytesLike, by: number, options: WindowOptions): Promise<WithTtl<number>> {
+    checkCall('increment with windowMs', options)
+    const { commands } = this.#environment
+    const increment = checked({ key: toKey(key), by, ttlMs: toNumber(options.windowMs, 'windowMs', 1), isWindow: true })
+    const budget = new Budget(this.#environment, 'increment', options)
+    const whole = commands.mayHave('windowCounters') ? await this.#send(increment, budget, windowResult) : null
+    if (whole !== null) return whole
+    const counted = commands.mayHave('counterCommands')
+      ? await this.#send({ ...increment, isWindow: false }, budget, incrementResult)
+      : null
+    const value = counted ?? (await this.#compareAndSwap(increment, budget))
+    try {
+      return { value, remainingMs: await this.#timeLeft(increment, budget, counted !== null) }
+    } catch (cause) {
+      // A refusal would tell the caller that nothing was counted.
+      throw new BalsaError('OUTCOME_UNKNOWN', `increment: the counter is now ${value}, but its window is unknown: ${messageOf(cause)}`, {
+        cause,
+      })
+    }
+  }
+
+  /** Returns null if the cluster lacks the command. */
+  async #send<Result>(increment: Increment, budget: Budget, map: (result: CommandResult) => Result): Promise<Result | null> {
+    try {
+      return await this.#environment.commands.write('increment', budget.remaining(), map, () => ({
+        type: 'increment',
+        stamp: null,
+        ...increment,
+      }))
+    } catch (error) {
+      if (isUnavailable(error)) return null
+      if (hasCode(error, 'INVALID')) throw noCounter()
+      throw hasCode(error, 'TOO_LARGE') ? overflow(increment.by) : error
+    }
+  }
+
+  async #compareAndSwap({ key, by, ttlMs, isWindow }: Increment, budget: Budget): Promise<number> {
+    const add: EntriesUpdater = ([current = null], transaction) => {
+      const value = current === null ? 0 : parseCounter(current.value)
+      if (value === null) throw noCounter()
+      if (!Number.isSafeInteger(value + by)) throw overflow(by)
+      if (ttlMs > 0 && (current === null || (isWindow && current.lease === 0n))) transaction.expire(key, ttlMs)
+      return [String(value + by)]
+    }
+    const [entry] = await this.#updates.run([key], add, budget, {})
+    return Number(entry?.text())
+  }
+
+  /** Returns the time that the counter has left. With `mayLackTtl`, first gives it a TTL if it has none. */
+  async #timeLeft({ key, ttlMs }: Increment, budget: Budget, mayLackTtl: boolean): Promise<number> {
+    for (;;) {
+      const entry = await readWithTtl(this.#environment, key, () => budget.inTurn())
+      if (entry?.lease !== 0n) return entry?.remainingMs ?? 0
+      // A later write has replaced the counter, which ended its window.
+      if (!mayLackTtl) return 0
+      const { succeeded } = await this.#environment.store.transaction(
+        {
+          compare: [
+            { key, createRevision: entry.createRevision },
+            { key, lease: 0n },
+          ],
+          success: [{ type: 'put', key, value: { keep: true }, ttlMs }],
+        },
+        budget.inTurn(),
+      )
+      if (succeeded) return ttlMs
+    }
+  }
+}
+
+/** After this check, the cluster's INVALID and TOO_LARGE concern the stored value. */
+function checked(increment: Increment): Increment {
+  const { by, ttlMs } = increment
+  if (!Number.isSafeInteger(by)) throw invalid(`increment: the amount must be a safe integer, not ${describeValue(by)}`)
+  const refusal = ttlRefusal(ttlMs)
+  if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
+  return increment
+}
+
+function windowResult(result: CommandResult): WithTtl<number> {
+  if (result.type !== 'incremented' || result.remainingMs === undefined) throw unexpectedResponse(result.type)
+  return { value: result.value, remainingMs: result.remainingMs }
+}
+
+const RESET = { hint: 'Reset the counter with put, or delete the key.' }
+const noCounter = (): BalsaError =>
+  new BalsaError('INVALID', 'increment: the stored value is not a safe integer in decimal notation', RESET)
+const overflow = (by: number): BalsaError => new BalsaError('TOO_LARGE', `increment: the counter plus ${by} is not a safe integer`, RESET)

@@ -1,0 +1,44 @@
+import type { Clock } from '@balsa/raft'
+import { WriteWindow } from '@balsa/raft/internal'
+import { DEFAULT_TXN_OPERATIONS } from '../../model/limits.js'
+
+/** A round has at most this many updates and, unless its first update has more, this many keys. One request can read them. */
+export const MAX_ROUND_SIZE: number = DEFAULT_TXN_OPERATIONS
+
+/** Limits the work that the rounds of one line do in advance, so that the line is not slower than one update at a time. */
+export class RoundLimits {
+  /** Keeps the writes of a round from outlasting their deadlines. */
+  readonly window: WriteWindow
+  /** How many functions run at once after one that has waited and left the busy key alone. It doubles until one changes that key. */
+  functionsAtOnce: number = MAX_ROUND_SIZE
+  #size = MAX_ROUND_SIZE
+  /** The time spent on functions whose results were discarded, less the time of the reads that rounds have saved since. */
+  #lostMs = 0
+
+  constructor(clock: Clock) {
+    this.window = new WriteWindow(clock, MAX_ROUND_SIZE)
+  }
+
+  /** How many updates the next round may have. */
+  get size(): number {
+    return Math.min(this.#size, this.window.size)
+  }
+
+  /** Whether a function may run on a value that is not stored yet. */
+  get mayPredict(): boolean {
+    return this.#lostMs === 0
+  }
+
+  lost(ms: number): void {
+    this.#lostMs += ms
+  }
+
+  saved(ms: number): void {
+    this.#lostMs = Math.max(0, this.#lostMs - ms)
+  }
+
+  /** A round that ends early has read keys in vain, so the next takes along at most twice as many updates as it has completed. */
+  roundEnded(taken: number, completed: number): void {
+    this.#size = Math.min(MAX_ROUND_SIZE, Math.max(1, 2 * (completed === taken ? this.#size : completed)))
+  }
+}

@@ -1,0 +1,53 @@
+import type { Line, PendingCall } from '@balsa/raft/internal'
+import type { Footprint } from './footprint.js'
+
+/** A `write` is one command. An `update` reads first, and may need several attempts. */
+export type CallKind = 'read' | 'write' | 'update' | 'watch'
+
+/** A call's position in a `CallOrder`, from the call until its outcome. */
+export class Ticket {
+  readonly id: number
+  readonly kind: CallKind
+  /** An earlier call that this one waits for, or null once its turn has come. */
+  blocker: Ticket | null = null
+  /** The tickets whose blocker this one is. */
+  blocked: Set<Ticket> | null = null
+  /** Calls that take turns on a key share a line, which keeps them productive under overload. */
+  line: Line<PendingCall> | null = null
+  call: PendingCall | null = null
+  onTurn: (() => void) | null = null
+  /** When the call's turn in its line began, or null. */
+  begunMs: number | null = null
+  hasLeft = false
+  #footprint: Footprint | (() => Footprint)
+
+  constructor(id: number, kind: CallKind, footprint: () => Footprint) {
+    this.id = id
+    this.kind = kind
+    this.#footprint = footprint
+  }
+
+  /** Computed on first use: most writes end before any other call asks for their keys. */
+  get footprint(): Footprint {
+    if (typeof this.#footprint === 'function') this.#footprint = this.#footprint()
+    return this.#footprint
+  }
+
+  /** Lets `call` wait with this ticket. `onTurn` is called when the last blocker has gone. */
+  wait(call: PendingCall, onTurn: () => void): void {
+    this.call = call
+    this.onTurn = onTurn
+    this.line?.add(call, null)
+  }
+
+  /** Begins the call's turn, of which `spentMs` have passed. Returns false if its line has refused the call instead. */
+  begin(nowMs: number, spentMs = 0): boolean {
+    const { line, call } = this
+    if (line !== null && call !== null) {
+      if (!line.admits(call, spentMs)) return false
+      line.remove(call)
+    }
+    this.begunMs = nowMs - spentMs
+    return true
+  }
+}
