@@ -42,6 +42,7 @@ export default {
         'tests/compat/containers/buyers.mjs',
         'tests/compat/redis/application.mjs',
         'tests/release/record-fixtures.mjs',
+        'tests/release/workloads/measure.mjs',
         'bench/load/app-calls.mjs',
         'bench/load/job-app.mjs',
         'bench/load/replicated-app.mjs',

@@ -17,6 +17,8 @@ const RELEASED = {
 }
 /** @typedef {keyof typeof RELEASED} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
+/** Returns `first` and all later releases. */
+export const releasesSince = (/** @type {Release} */ first) => RELEASES.slice(RELEASES.indexOf(first))
 /** The releases for the long tests of running clusters. `BALSA_RELEASES=newest` leaves the older ones to the soak. */
 export const UPGRADED_RELEASES = process.env['BALSA_RELEASES'] === 'newest' ? RELEASES.slice(-1) : RELEASES
 export const clusterVersionOf = (/** @type {Release} */ release) => RELEASED[release].clusterVersion
