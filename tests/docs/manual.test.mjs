@@ -110,7 +110,7 @@ test('upgrade three members from 0.1.0, and roll back', async (t) => {
   await runs(/("clusterVersion": ?1.*){3}/s)
   await run(`${old} restart 3`)
   await run(codeOf('docs/upgrading.md', 'sh', 1))
-  await runs(/("clusterVersion": ?6.*){3}/s)
+  await runs(/("clusterVersion": ?7.*){3}/s)
   assert.match(await run(`${old} balsactl snapshot restore before-upgrade.snapshot --data-dir rollback`), / 1 keys/)
 })
 

@@ -64,7 +64,7 @@ it('every instance can read, write, watch, lock and lead, and one with clientAdd
     await client.close()
     expect(await textAt(stores[2], 'via')).toBe(protocol)
   }
-  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 6 })
+  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 7 })
   expect(await run(['--endpoints', spare, 'member', 'list'])).toMatchObject({ code: 0, out: expect.stringContaining(members.c) })
 })
 

@@ -13,9 +13,9 @@ async function pair(maxOfSecond: number) {
 
 describe('versions on the peer link', () => {
   it("knows a peer's cluster version only while the peer is connected", async () => {
-    const { a, b } = await pair(6)
+    const { a, b } = await pair(7)
     expect(a.transport.peerVersion(two)).toBeNull()
-    await until(() => a.transport.peerVersion(two) === 6, 'the announcement')
+    await until(() => a.transport.peerVersion(two) === 7, 'the announcement')
     await b.transport.close()
     await until(() => a.transport.peerVersion(two) === null, 'the announcement to lapse')
   })
@@ -23,7 +23,7 @@ describe('versions on the peer link', () => {
   it('drops messages that are too new for the peer, even those queued before the handshake', async () => {
     const { a, b } = await pair(1)
     a.transport.send(two, 'control', Uint8Array.of(1), 2)
-    await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 6, 'the announcements')
+    await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 7, 'the announcements')
     a.transport.send(two, 'control', Uint8Array.of(2), 2)
     a.transport.send(two, 'control', Uint8Array.of(3))
     await until(() => b.received.length > 0, 'a message')
@@ -32,7 +32,7 @@ describe('versions on the peer link', () => {
 
   it('disconnects an older peer when the minimum version rises, and tells it why', async () => {
     const { a, b } = await pair(1)
-    await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 6, 'the announcements')
+    await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 7, 'the announcements')
     a.transport.setVersions({ min: 2, max: 2 })
     expect(a.transport.peerVersion(two)).toBeNull()
     const refusal = () => b.events.find((event) => event.type === 'refused' && event.by === 'peer')

@@ -60,7 +60,7 @@ it.each([
 })
 
 it('throws NEWER_VERSION for an unsupported cluster version or transaction operation', () => {
-  expect(() => machineAfter(epoch(1, { clusterVersion: 7 }))).toThrow(NEWER)
+  expect(() => machineAfter(epoch(1, { clusterVersion: 8 }))).toThrow(NEWER)
   expect(() => new DrivenMachine({ maxClusterVersion: 1 }).run(epoch(1))).toThrow(NEWER)
   const unknown = encodeCommand(put('a')).slice()
   unknown[7] = 99

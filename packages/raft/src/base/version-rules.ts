@@ -3,7 +3,7 @@
  * Rules marked "Peer link" are checked against the version that a peer announces, and the others against the replicated cluster version.
  */
 export const RULE_VERSIONS = {
-  // Versions 1 to 6 are releases 0.1.0 to 0.6.0.
+  // Versions 1 to 7 are releases 0.1.0 to 0.7.0.
 
   /** Peer link: forwarded proposals and calls between members. */
   peerCalls: 2,
@@ -89,11 +89,13 @@ export const RULE_VERSIONS = {
   revisionAges: 6,
   /** Peer link: a call can name the term of the leader that it is meant for. */
   termBoundCalls: 6,
+  /** Peer link: the hello names the dialer's process, which tells a member from a copy of it. */
+  processIds: 7,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
 
 /** The highest cluster version that this release supports. */
-export const LATEST_VERSION = 6
+export const LATEST_VERSION = 7
 
 export const hasRule = (version: number, rule: VersionRule): boolean => version >= RULE_VERSIONS[rule]

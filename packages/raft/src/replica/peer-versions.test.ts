@@ -5,7 +5,7 @@ async function withStoppedFollower() {
   const cluster = await TestReplicas.open(3)
   const { replica: leader } = await cluster.leader()
   const follower = cluster.member((leader.id % 3) + 1)
-  expect(leader.supportedClusterVersion()).toBe(6)
+  expect(leader.supportedClusterVersion()).toBe(7)
   await cluster.crash(follower)
   return { cluster, leader, follower }
 }
@@ -24,7 +24,7 @@ describe('cluster versions', () => {
     await cluster.restart(follower)
     cluster.network.addFilter(({ from }) => from !== follower.id)
     await cluster.clock.advanceAsync(3000)
-    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([6, null])
+    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([7, null])
   })
 
   it('excludes a member below the minimum version, which never decreases', async () => {

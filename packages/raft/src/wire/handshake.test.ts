@@ -63,6 +63,13 @@ describe('peer handshake', () => {
     expect(encodeHello({ ...pinned, tokenId: 99 })).toEqual(encodeHello(pinned))
   })
 
+  it('sends the process id from cluster version 7 on', () => {
+    const named = { ...hello, processId: 99, protocol: { min: 1, max: 7 } }
+    expect(decodePeerHandshake(encodeHello(named))).toEqual({ type: 'hello', hello: named })
+    const pinned = { ...hello, protocol: { min: 1, max: 6 } }
+    expect(encodeHello({ ...pinned, processId: 99 })).toEqual(encodeHello(pinned))
+  })
+
   it('commonVersion returns the highest version in both ranges, or null', () => {
     expect(commonVersion({ min: 1, max: 3 }, { min: 2, max: 9 })).toBe(3)
     expect(commonVersion({ min: 1, max: 3 }, { min: 4, max: 9 })).toBeNull()

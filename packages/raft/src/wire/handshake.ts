@@ -42,6 +42,8 @@ export interface PeerHello {
   readonly peerAddress: string
   /** A hash of the cluster token that the dialer states. Absent if it states none, and before cluster version 6. */
   readonly tokenId?: number | undefined
+  /** A random id that the dialer draws whenever it opens its peer port. Absent before cluster version 7. */
+  readonly processId?: number | undefined
 }
 
 export interface PeerWelcome {
@@ -67,7 +69,7 @@ const REFUSAL_CODES = {
 
 /**
  * - `CLUSTER_MISMATCH`: another cluster.
- * - `IDENTITY_MISMATCH`: not the expected member, or the same member on both sides.
+ * - `IDENTITY_MISMATCH`: not the expected member, the same member on both sides, or a copy of a member.
  * - `VERSION_MISMATCH`: no common version.
  * - `UNAVAILABLE`: the acceptor cannot admit another unknown member.
  * - `MEMBER_REMOVED`: the cluster has removed the dialer permanently.
@@ -123,6 +125,7 @@ function writeHello(type: number, hello: PeerHello): Uint8Array {
   writer.varint(hello.incarnation)
   writer.string(hello.peerAddress.slice(0, MAX_ADDRESS_TEXT))
   if (hasRule(hello.protocol.max, 'statedTokens')) writer.varint(hello.tokenId ?? 0)
+  if (hasRule(hello.protocol.max, 'processIds')) writer.varint(hello.processId ?? 0)
   return writer.take()
 }
 
@@ -195,9 +198,11 @@ function readHello(reader: ByteReader): PeerHello {
   const incarnation = readId(reader, 'incarnation')
   const peerAddress = reader.string('peerAddress')
   const tokenId = hasRule(protocol.max, 'statedTokens') ? reader.varint('tokenId') : 0
+  const processId = hasRule(protocol.max, 'processIds') ? reader.varint('processId') : 0
   // A newer version may append fields, which must not be needed to accept or refuse the connection.
   if (protocol.max <= PEER_PROTOCOL.max) reader.end()
-  return { clusterId, memberId, expectedPeer, lane, protocol, clientAddress, incarnation, peerAddress, ...(tokenId !== 0 && { tokenId }) }
+  const optional = { ...(tokenId !== 0 && { tokenId }), ...(processId !== 0 && { processId }) }
+  return { clusterId, memberId, expectedPeer, lane, protocol, clientAddress, incarnation, peerAddress, ...optional }
 }
 
 function readRefusal(reader: ByteReader): PeerRefusal {
