@@ -57,8 +57,8 @@ export class CommandExecutor {
     const { stamp } = command
     const answered = this.#answered(stamp)
     if (answered !== null) return answered
-    const invalid = refusalOf(command, writes.cluster.version)
-    const result = invalid === null ? yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys) : refused(invalid.code)
+    const invalid = this.#recordedRefusal(writes, command)
+    const result = invalid === null ? yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys) : refused(invalid)
     if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
     return result
   }
@@ -93,7 +93,14 @@ export class CommandExecutor {
   }
 
   #executeChecked(writes: StoreWrites, command: WriteCommand, index: number): CommandResult {
-    const refusal = refusalOf(command, writes.cluster.version)
-    return refusal === null ? writes.execute(command, index, this.#sessions.timeMs) : refused(refusal.code)
+    const refusal = this.#recordedRefusal(writes, command)
+    return refusal === null ? writes.execute(command, index, this.#sessions.timeMs) : refused(refusal)
+  }
+
+  /** Returns why a write that its session has accepted must not run, or null. */
+  #recordedRefusal(writes: StoreWrites, command: WriteCommand): RefusalCode | null {
+    const { stamp } = command
+    if (stamp?.dependsOn !== undefined && !this.#sessions.hasSucceeded(stamp.session, stamp.dependsOn)) return 'COMPARE_FAILED'
+    return refusalOf(command, writes.cluster.version)?.code ?? null
   }
 }

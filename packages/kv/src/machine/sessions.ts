@@ -248,6 +248,12 @@ export class SessionTable {
     return this.#results < this.#limits.results || this.#evictForResults(session) ? 'execute' : { refused: 'SESSION_LIMIT' }
   }
 
+  /** Whether the session holds a result for this sequence number, of a transaction whose conditions held. */
+  hasSucceeded(id: number, sequence: number): boolean {
+    const result = this.#sessions.get(id)?.results.get(sequence)
+    return result?.type === 'txn' && result.succeeded
+  }
+
   /**
    * Makes room for a result by evicting another session: the longest idle one that holds at least an average share of the result limit. A
    * client acknowledges results only with its next write, so without eviction, idle clients could fill the limit and block all writers.

@@ -8,7 +8,7 @@
  *     4        0.4.0    9 to 12   5               6
  *     5        0.5.0    9 to 12   6               7
  *     6        0.6.0    9-12, 14  7               8
- *     7        0.7.0    9-12, 14  8               9
+ *     7        0.7.0    also 15   8               9
  *
  * version-rules.ts in the raft package names the rules of each version.
  */

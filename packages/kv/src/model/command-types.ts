@@ -14,6 +14,11 @@ export interface WriteStamp {
   readonly firstUnanswered: number
   /** If true, the write is refused with OUT_OF_ORDER until the previous sequence number has a result or is below `firstUnanswered`. */
   readonly isOrdered?: boolean
+  /**
+   * Only for an ordered transaction: an earlier sequence number. The transaction is refused with COMPARE_FAILED unless the session holds a
+   * result for that number, of a transaction whose conditions held. No write has the number 0.
+   */
+  readonly dependsOn?: number
 }
 
 /** The conditions of a compareAndPut. At least one must be given, and all that are given must hold. */

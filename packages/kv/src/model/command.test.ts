@@ -36,6 +36,11 @@ const plain: fc.Arbitrary<Command> = fc.oneof(
     ttlMs: natural,
     isWindow: fc.constant(true),
   }),
+  fc.record({
+    type: fc.constant('txn' as const),
+    stamp: fc.tuple(stamp, natural).map(([plain, number]) => plain && { ...plain, isOrdered: true, dependsOn: number % plain.sequence }),
+    txn: fc.constant({ compares: [], success: [], failure: [] }),
+  }),
   fc.constant({ type: 'advance' as const }),
   fc.record({
     type: fc.constant('auth' as const),
@@ -118,6 +123,7 @@ describe('command codec', () => {
     expect(code([10, 4])).toBe('VERSION_MISMATCH')
     for (const kind of [4, 24]) expect([code([13, kind]), code([15, kind])]).toEqual(['VERSION_MISMATCH', 'VERSION_MISMATCH'])
     expect([code([14, 4]), code([12, 24])]).toEqual(['VERSION_MISMATCH', 'VERSION_MISMATCH'])
+    expect([code([12, 25]), code([15, 25, 0]), code([15, 25, 1, 2, 1, 2])]).toEqual(['VERSION_MISMATCH', 'MALFORMED', 'MALFORMED'])
     expect(code([9, 99])).toBe('VERSION_MISMATCH')
     expect(code([])).toBe('MALFORMED')
     expect(code([9, 2, 0])).toBe('MALFORMED')

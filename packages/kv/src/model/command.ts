@@ -23,6 +23,7 @@
  *     acquire       (11) stamp | bytes key | bytes value | varint ttlMs | 8 bytes lease
  *     clock         (11) varint term | varint wallMs
  *     windowIncrement (14) stamp | with a session: u8 ordered | bytes key | signed by | varint ttlMs: an increment in a window
+ *     dependentTxn  (15) stamp | varint dependsOn | transaction: an ordered transaction that needs the success of an earlier one
  *     as            string user | u8 kind | body: wraps any command with its user ('' for the members themselves)
  *     stamp         varint session (0 = none) | with a session: varint sequence | varint firstUnanswered
  *
@@ -46,7 +47,7 @@ export type * from './command-types.js'
 const formatOf = (clusterVersion: number): number => 8 + clusterVersion
 
 /** Cluster version 5 added no command. */
-const FORMATS: ReadonlySet<number> = new Set([1, 2, 3, 4, 6].map(formatOf))
+const FORMATS: ReadonlySet<number> = new Set([1, 2, 3, 4, 6, 7].map(formatOf))
 
 const Kind = {
   openSession: 1,
@@ -73,6 +74,7 @@ const Kind = {
   acquire: 22,
   clock: 23,
   windowIncrement: 24,
+  dependentTxn: 25,
 } as const
 
 const NO_WRITES: ReadonlySet<Command['type']> = new Set([
@@ -92,6 +94,7 @@ export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES
 /** The lowest cluster version whose members can apply the command. */
 export function requiredVersion(command: Command): number {
   const { type } = command
+  if (isDependent(command)) return RULE_VERSIONS.dependentTransactions
   if (isWindowIncrement(command)) return RULE_VERSIONS.windowCounters
   if ('stamp' in command && command.stamp?.isOrdered === true) return RULE_VERSIONS.orderedWrites
   if (type === 'clock' || isExpiringPut(command) || (type === 'txn' && hasTtl(command.txn))) return RULE_VERSIONS.keyExpiry
@@ -103,8 +106,10 @@ export function requiredVersion(command: Command): number {
 
 const isExpiringPut = (command: Command): boolean => command.type === 'put' && command.ttlMs !== undefined
 const isWindowIncrement = (command: Command): boolean => command.type === 'increment' && command.isWindow === true
+const isDependent = (command: Command): boolean => command.type === 'txn' && command.stamp?.dependsOn !== undefined
 
 function kindOf(command: Command): number {
+  if (isDependent(command)) return Kind.dependentTxn
   if (isExpiringPut(command)) return Kind.expiringPut
   return isWindowIncrement(command) ? Kind.windowIncrement : Kind[command.type]
 }
@@ -192,6 +197,7 @@ function encodeStamp(command: WriteCommand): void {
   writer.varint(stamp.sequence)
   writer.varint(stamp.firstUnanswered)
   if (isWindowIncrement(command)) writer.boolean(stamp.isOrdered === true)
+  if (isDependent(command)) writer.varint(stamp.dependsOn ?? 0)
 }
 
 function encodeWrite(command: WriteCommand): void {
@@ -247,7 +253,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return user === undefined ? command : { ...command, user }
 }
 
-const DECODERS: Readonly<Record<number, typeof decodeBody>> = { 2: decodeVersion2, 3: decodeVersion3, 6: decodeVersion6 }
+const DECODERS: Readonly<Record<number, typeof decodeBody>> = { 2: decodeVersion2, 3: decodeVersion3, 6: decodeVersion6, 7: decodeVersion7 }
 const decoderOf = (version: number): typeof decodeBody => DECODERS[version] ?? decodeBody
 
 /** The cluster version that introduced a kind. */
@@ -346,6 +352,14 @@ function decodeVersion6(reader: ByteReader, kind: number): Command {
   const plain = decodeStamp(reader)
   const stamp = plain !== null && reader.boolean('ordered') ? { ...plain, isOrdered: true } : plain
   return { type: 'increment', stamp, key: reader.bytes('key'), by: readSigned(reader, 'by'), ttlMs: reader.varint('ttlMs'), isWindow: true }
+}
+
+function decodeVersion7(reader: ByteReader, kind: number): Command {
+  if (kind !== Kind.dependentTxn) throw unsupported(`command kind ${kind} in format ${formatOf(7)}`)
+  const stamp = decodeStamp(reader) ?? reader.fail('session', 'a dependent transaction needs a session')
+  const dependsOn = reader.varint('dependsOn')
+  if (dependsOn >= stamp.sequence) reader.fail('dependsOn', `${dependsOn} is not below ${stamp.sequence}`)
+  return { type: 'txn', stamp: { ...stamp, isOrdered: true, dependsOn }, txn: readTxn(reader) }
 }
 
 function decodeSession(reader: ByteReader): number {

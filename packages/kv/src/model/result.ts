@@ -41,6 +41,7 @@ export const REFUSAL_CODES = [
   'ROOT_REQUIRED',
   'FEATURE_UNAVAILABLE',
   'OUT_OF_ORDER',
+  'COMPARE_FAILED',
 ] as const satisfies readonly ErrorCode[]
 export type RefusalCode = (typeof REFUSAL_CODES)[number]
 

@@ -91,6 +91,8 @@ export const RULE_VERSIONS = {
   termBoundCalls: 6,
   /** Peer link: the hello names the dialer's process, which tells a member from a copy of it. */
   processIds: 7,
+  /** A transaction can ask to be refused unless an earlier transaction of its session has succeeded. */
+  dependentTransactions: 7,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

@@ -4,6 +4,7 @@ import type { Ticket } from '../order/ticket.js'
 import type { CommandResult } from '../../model/result.js'
 import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
+import type { ChainLink } from './chain-link.js'
 import type { ClientSession } from './client-session.js'
 import { refusalError } from '../../model/refusal-error.js'
 
@@ -90,6 +91,7 @@ export class Call extends PendingCall {
   stamp: Sending | null = null
   /** The call's position in its store's order. Null for a read that waits for nothing. */
   ticket: Ticket | null = null
+  link: ChainLink | null = null
 
   constructor(
     environment: CallEnvironment,
@@ -210,6 +212,7 @@ export class Call extends PendingCall {
     const isEarly = answer.type === 'result' && answer.result.type === 'refused' && answer.result.code === 'OUT_OF_ORDER'
     if (isEarly) return this.#failed(id, refusalError('OUT_OF_ORDER'), 0)
     if (this.#state.name !== 'active' || !this.#attempts.delete(id)) return
+    if (this.link !== null) this.link.hasSucceeded = answer.type === 'result' && answer.result.type === 'txn' && answer.result.succeeded
     if (answer.type === 'result' && answer.result.type === 'refused') this.#refusedByStateMachine(answer.result)
     else this.#settle(() => this.#resolve(answer))
   }

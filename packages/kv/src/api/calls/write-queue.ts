@@ -15,7 +15,7 @@
  * A full disk refuses only writes that add data. Such writes are failed if they block a delete, which may free space or release a lock.
  */
 import { type BalsaError, invariant } from '@balsa/raft'
-import { CallMap, Line, WriteWindow } from '@balsa/raft/internal'
+import { CallMap, hasRule, Line, WriteWindow } from '@balsa/raft/internal'
 import { addsData } from '../../model/adds-data.js'
 import { encodeCommand, type WriteStamp } from '../../model/command.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
@@ -172,7 +172,7 @@ export class WriteQueue {
       this.#setStage(write, 'sent')
       const sequence = session.nextSequence()
       call.stamp = { session, sequence, sentMs, responsesBefore: this.#window.responses }
-      call.begin(this.#request(write, session, sequence))
+      call.begin(this.#request(call, write, session, sequence))
     }
   }
 
@@ -235,13 +235,21 @@ export class WriteQueue {
     this.#isRejoining = timedOutAtMember(call)
     // Re-encode only after OUT_OF_ORDER. Other retries keep their bytes, so that a member can match them with its pending proposal.
     if (call.lastError?.code !== 'OUT_OF_ORDER' || call.stamp === null) return call.retry()
-    call.retry(this.#request(write, call.stamp.session, call.stamp.sequence))
+    call.retry(this.#request(call, write, call.stamp.session, call.stamp.sequence))
   }
 
-  #request({ draft }: Write, { id, firstUnanswered }: ClientSession, sequence: number): StoreRequest {
+  #request({ link }: Call, { draft }: Write, session: ClientSession, sequence: number): StoreRequest {
+    const { id, firstUnanswered } = session
     invariant(id === this.#batch?.session.id, 'the writes in flight share one session')
     invariant(sequence >= firstUnanswered, 'a write that has settled is not sent again')
     const stamp: WriteStamp = { session: id, sequence, firstUnanswered, isOrdered: this.#batch.state === 'ordered' }
+    const dependency = link?.send(session, sequence)
+    if (
+      dependency !== undefined &&
+      stamp.isOrdered === true &&
+      hasRule(this.#environment.backend.clusterVersion ?? 1, 'dependentTransactions')
+    )
+      Object.assign(stamp, dependency)
     return { type: 'write', command: encodeCommand({ ...draft, stamp }) }
   }
 

@@ -1,8 +1,10 @@
 /** The steps of one attempt of `update` or `updateMany`: read the keys, run the function, and write unless a key has changed. */
 import { bytesEqual } from '../../backend/byte-string.js'
 import { refusalError } from '../../model/refusal-error.js'
+import type { ChainLink } from '../calls/chain-link.js'
 import { describeValue, invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
 import { unexpectedResponse } from '../calls/transactions.js'
+import { ordered } from '../order/order-option.js'
 import { type BytesLike, type Condition, type Fence, KeyValue, type Operation } from '../store-types.js'
 import type { Budget, ConvenienceEnvironment } from './budget.js'
 import { getMany } from './get-many.js'
@@ -58,6 +60,7 @@ export async function writeChanges(
   { keys, budget, fence, ttlMs: commonTtlMs }: Update,
   seen: readonly Seen[],
   { values, ttls, added }: Changes,
+  link: ChainLink,
 ): Promise<Map<number, KeyValue | null> | null> {
   const writes = keys.flatMap((key, at) => (values[at] === undefined ? [] : [{ key, at, value: values[at] }]))
   const operations = writes.map(({ key, at, value }): Operation => {
@@ -73,7 +76,7 @@ export async function writeChanges(
       success: [...predicted.map(({ key }) => metadataOf(key)), ...operations, ...added],
       failure: fences.map(({ key }) => metadataOf(key)),
     },
-    budget.inTurn(),
+    ordered(budget.remaining(), { isInTurn: true, link }),
   )
   if (!succeeded) {
     if (results[0]?.type === 'range' && results[0].entries[0]?.createRevision !== fence?.createRevision) throw refusalError('FENCED')

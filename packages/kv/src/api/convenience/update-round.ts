@@ -2,13 +2,15 @@
  * Runs several updates of a busy key on one read, so that the key changes more than once per round trip.
  *
  * The functions run in order. Each sees what the earlier ones have returned, and its write is sent without waiting for theirs. Every
- * write is a transaction of its own, whose conditions hold only if its keys have the values that its function saw.
+ * write is a transaction of its own, whose conditions hold only if its keys have the values that its function saw. From cluster version
+ * 7 it also depends on the write before it, so that it cannot pass an update that must be repeated.
  *
  * Only that transaction confirms a predicted value. If a function fails on such a value, reads its revisions, or does not replace it, the
  * round waits for its writes, and runs the function again on the entries that they have stored. It does the same for a function that waits
  * for I/O, because what that function reads there might lack the earlier writes. A write that fails ends the round.
  */
 import { BalsaError } from '@balsa/raft'
+import { ChainLink } from '../calls/chain-link.js'
 import type { ConvenienceEnvironment } from './budget.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
 import { RoundKeys } from './round-keys.js'
@@ -35,6 +37,7 @@ export class Round implements RoundControl {
   /** Resolves when the writes so far have ended, to whether all have succeeded. */
   #written = Promise.resolve(true)
   #writes = 0
+  #lastLink: ChainLink | null = null
   #readMs = 0
   #isOver = false
   #hasLostKey = false
@@ -111,7 +114,7 @@ export class Round implements RoundControl {
 
   #begin(waiting: WaitingUpdate): FunctionRun | null {
     const { ticket, update } = waiting
-    if (!this.#isOpen(waiting) || (ticket.begunMs === null && !ticket.begin(this.#environment.clock.now(), this.#readMs))) return null
+    if (!this.#isOpen(waiting) || !ticket.begin(this.#environment.clock.now(), this.#readMs)) return null
     waiting.run = this.#runFunction(waiting, this.#keys.of(update))
     return waiting.run
   }
@@ -151,10 +154,11 @@ export class Round implements RoundControl {
     const { update, ticket, deadlineMs } = waiting
     const turn = { begunMs: ticket.begunMs ?? this.#environment.clock.now(), deadlineMs, responsesBefore: this.#responsesBefore }
     const confirm = this.#keys.predict(update, changes)
-    this.#writes += 1
+    const isFirst = this.#writes++ === 0
+    this.#lastLink = new ChainLink(this.#lastLink)
     waiting.startWrite()
     try {
-      const written = await writeChanges(this.#environment, update, seen, changes)
+      const written = await writeChanges(this.#environment, update, seen, changes, this.#lastLink)
       if (written !== null) {
         confirm(written)
         waiting.succeed(withWritten(entries, written))
@@ -163,8 +167,8 @@ export class Round implements RoundControl {
       this.#hasLostKey ||= waiting === this.#first
       waiting.waitAgain()
     } catch (error) {
-      // A refusal may be due to the prediction, for example if its conditions make the transaction too large.
-      if (seen.some(isPredicted) && error instanceof BalsaError && error.family === 'refused') waiting.waitAgain()
+      // A refusal may be due to an earlier write, which has failed, or whose predicted values make the transaction too large.
+      if (!isFirst && error instanceof BalsaError && error.family === 'refused') waiting.waitAgain()
       else waiting.fail(error)
     } finally {
       if (waiting.isSettled) this.#limits.window.ended(turn, update.budget.hasTime)

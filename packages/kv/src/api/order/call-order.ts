@@ -161,15 +161,15 @@ export class CallOrder {
     if (deletesUnknownKeys) this.#written[action](write, ALL_KEYS)
   }
 
-  /** Makes the ticket wait for a blocker. Returns false if it has none. */
-  #park(ticket: Ticket): boolean {
+  /** Makes the ticket wait for a blocker, if it has one, and returns that. */
+  #park(ticket: Ticket): Ticket | undefined {
     const blocker = this.#blockerOf(ticket)
-    if (blocker === undefined) return false
+    if (blocker === undefined) return undefined
     ticket.blocker = blocker
     blocker.blocked ??= new Set()
     blocker.blocked.add(ticket)
     if (blocker.kind === 'update' && ticket.kind !== 'update') this.#behindUpdates.add(ticket)
-    return true
+    return blocker
   }
 
   #unpark(ticket: Ticket): void {
@@ -188,7 +188,10 @@ export class CallOrder {
     for (const ticket of this.#woken) {
       if (ticket.blocker === null) continue
       this.#unpark(ticket)
-      if (!this.#park(ticket)) ticket.onTurn?.()
+      const blocker = this.#park(ticket)
+      if (blocker === undefined) ticket.onTurn?.()
+      // The wait for the writes between two updates is part of the second one's turn, or an overloaded line would refuse every update.
+      else if (ticket.kind === 'update' && blocker.kind !== 'update') ticket.begin(this.clock.now())
     }
     this.#woken.length = 0
   }

@@ -1,4 +1,5 @@
 /** The option with which the store's own code says how a request is ordered. Applications cannot name it. */
+import type { ChainLink } from '../calls/chain-link.js'
 import type { CallOptions } from '../store-types.js'
 import type { Footprint } from './footprint.js'
 
@@ -9,6 +10,8 @@ export interface Ordering {
   readonly isInTurn?: true
   /** Replaces the footprint that follows from the request. */
   readonly footprint?: Footprint
+  /** Makes a transaction depend on the success of the one before it. */
+  readonly link?: ChainLink
 }
 
 const USUAL: Ordering = {}

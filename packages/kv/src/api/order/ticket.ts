@@ -40,9 +40,10 @@ export class Ticket {
     this.line?.add(call, null)
   }
 
-  /** Begins the call's turn, of which `spentMs` have passed. Returns false if its line has refused the call instead. */
+  /** Begins the call's turn, unless it has begun. `spentMs` of it have passed. Returns false if its line has refused the call instead. */
   begin(nowMs: number, spentMs = 0): boolean {
     const { line, call } = this
+    if (this.begunMs !== null) return true
     if (line !== null && call !== null) {
       if (!line.admits(call, spentMs)) return false
       line.remove(call)
