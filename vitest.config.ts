@@ -9,6 +9,7 @@ export default defineConfig({
       { find: 'test-ports', replacement: source('../tests/support/ports.mjs') },
       { find: 'member-cluster', replacement: source('server/src/member/member-cluster.test-support.ts') },
       { find: 'virtual-cluster', replacement: source('../tests/virtual-cluster.ts') },
+      { find: 'call-order-model', replacement: source('../tests/call-order-model.ts') },
       { find: 'overload', replacement: source('../tests/overload.ts') },
       { find: '@balsa/proto/grpc-code', replacement: source('proto/src/grpc-code.ts') },
       { find: '@balsa/raft/conformance', replacement: source('raft/src/testing/conformance/index.ts') },

@@ -3,6 +3,7 @@
 
 /** Unit test files and folders that take several seconds each. `npm run test:full` runs these, and `npm test` all others. */
 export const SLOW_TESTS = [
+  'packages/balsa/src/call-order.test.ts',
   'packages/balsa/src/cli/commands/data.test.ts',
   'packages/balsa/src/cli/commands/member.test.ts',
   'packages/balsa/src/cli/commands/recover.test.ts',
@@ -88,6 +89,7 @@ export const SLOW_TESTS = [
   'packages/server/src/transport/http2/connection.test.ts',
   'packages/service/src/access-gate.test.ts',
   'packages/service/src/background/downtime.test.ts',
+  'packages/service/src/call-order.test.ts',
   'packages/service/src/member-service.test.ts',
   'packages/service/src/store/lag-watch.test.ts',
   'packages/service/src/store/pending-writes.test.ts',

@@ -80,9 +80,10 @@ export const CHECKS = {
     'stale-reads': ['I6', 'A stale read returns only what was written to that key'],
     'write-order': [
       'O1',
-      "Writes that one client starts without awaiting them are applied in the order of its calls, as are one member's " +
+      "Writes and updates that one client starts without awaiting them are applied in the order of its calls, as are one member's " +
         '`replicate()` commands',
     ],
+    'read-order': ['Q4', "A read sees its client's earlier writes and updates, although they were not awaited"],
     'expiry-together': ['O4', 'A read of any shape, even a stale one, finds all or none of the keys that share a deadline'],
     'expiry-final': ['O6b', 'A key that a read has found expired never comes back'],
     'expiry-past': ['O5b', 'A read at an earlier revision hides exactly the keys that have expired'],

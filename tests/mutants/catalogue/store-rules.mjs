@@ -96,8 +96,26 @@ export const storeRules = [
   {
     key: 'Q2',
     title: 'an overloaded line refuses nobody, so each turn goes to a call without time',
-    patches: [['raft/replica/pace', 'late.push(call)', 'continue']],
+    patches: [['raft/replica/line', 'turnMs === 0 ||', 'true ||']],
     tests: ['packages/service/src/overload.test.ts'],
+  },
+  {
+    key: 'Q4',
+    title: 'a read does not wait for the earlier writes of its store',
+    patches: [['kv/api/order/call-order', ' ?? this.#changing(ticket, ticket.footprint.reads)', '']],
+    swarm: ['store'],
+  },
+  {
+    key: 'Q5',
+    title: 'a write overtakes an earlier update of its key',
+    patches: [['kv/api/order/call-order', ' ?? this.#updateBefore(ticket)', '']],
+    swarm: ['store'],
+  },
+  {
+    key: 'Q6',
+    title: 'an update passes one that has failed, if another client has written the same value',
+    patches: [['kv/machine/sessions', "result?.type === 'txn' && result.succeeded", 'true']],
+    tests: ['packages/kv/src/api/order/call-order.test.ts'],
   },
   {
     key: 'Q3',

@@ -88,6 +88,7 @@ const BURSTS = [
   },
   {
     name: 'burst: reads and writes of a few keys, interleaved',
+    guarantee: { name: 'a read waits for the earlier writes of its key', lackedBy: ['0.5.0', '0.6.0'], maxSlowdown: 2.1 },
     link: { roundTripMs: 10 },
     run({ store, between }) {
       const call = (/** @type {string} */ key) => (between(0, 1) === 0 ? store.get(key) : store.put(key, 'v', { ttlMs: 60_000 }))
@@ -170,6 +171,7 @@ const UPDATES = [
   },
   {
     name: 'updates: one key, with a function that waits and changes nothing',
+    guarantee: { name: 'updates of a key run in call order, so the first runs alone', lackedBy: ['0.5.0', '0.6.0'], maxSlowdown: 2.1 },
     prepare: ({ store }) => store.put('sum', '1'),
     run: ({ world, store }) => all(times(100, () => store.update('sum', () => world.sleep(20).then(() => undefined)))),
   },

@@ -1,44 +1,11 @@
-import { asIndex, asTerm, BalsaError, invariant, ManualClock, SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
-import { KvStateMachine } from '../../machine/kv-state-machine.js'
-import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import { encodeCommand } from '../../model/command.js'
-import { EmbeddedStore } from '../../store/embedded-store.js'
+import { ROUND_TRIP_MS, rivalStores } from '../../store/rival-stores.test-support.js'
 import type { KeyValue } from '../store-types.js'
 import type { Namespace, Updater } from './types.js'
 
-const ROUND_TRIP_MS = 10
-
-/** Two stores on one state machine. A request of `store` takes a round trip, and one of `rival` no time. */
 async function setup() {
-  const clock = new ManualClock()
-  const machine = new KvStateMachine()
-  const apply = (command: Uint8Array) => {
-    const entry = { index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: Math.floor(clock.now()), command }
-    const [result] = machine.applyAtOnce([entry])
-    invariant(result !== undefined, 'a command has a result')
-    return result
-  }
-  apply(encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
-  const sleep = (ms: number) => new Promise<void>((resolve) => clock.setTimer(ms, resolve))
-  const hidden = new Set<string>()
-  const open = (delayMs: number) =>
-    new EmbeddedStore(
-      {
-        propose: async (command) => (await sleep(delayMs), { result: apply(command) }),
-        watches: machine.watches,
-        async readWithAge(query) {
-          await sleep(delayMs)
-          const text = JSON.stringify(query, (_, value: unknown) => (value instanceof Uint8Array ? String.fromCharCode(...value) : value))
-          if ([...hidden].some((key) => text.includes(key))) throw new BalsaError('INVALID', 'scripted')
-          return { answer: machine.query(query), ageMs: 0 }
-        },
-        clusterVersion: () => machine.clusterVersion,
-      },
-      { clock, random: new SeededRandom(delayMs) },
-    )
-  const [store, rival] = [open(ROUND_TRIP_MS), open(0)]
-  await clock.settled(Promise.all([store.put('warm', ''), rival.put('warm', '')]))
+  const stores = await rivalStores()
+  const { clock, store, rival } = stores
 
   /** Makes the key busy, with the value '1'. The calls that `enqueue` makes then form a round with the update that wrote it. */
   async function behind<Result>(enqueue: () => Promise<Result>[], view: Namespace = store, key = 'k') {
@@ -52,8 +19,7 @@ async function setup() {
     await first
     return outcomes.map((outcome) => (outcome.status === 'fulfilled' ? outcome.value : (outcome.reason as Error)))
   }
-  const read = async (key = 'k') => (await clock.settled(rival.get(key)))?.text()
-  return { clock, store, rival, behind, read, sleep, hidden }
+  return { ...stores, behind }
 }
 
 const add =
@@ -183,4 +149,36 @@ it('updates of overlapping keys, listed in any order, all finish', async () => {
   const pairs = Array.from({ length: 60 }, (_, at) => [`a${at % 3}`, `a${(at + 1 + (at % 2)) % 3}`])
   await clock.settled(Promise.all(pairs.map((keys) => json.updateMany(keys, ([from = 0, to = 0]) => [from + 1, to + 1]))))
   expect(await clock.settled(json.getMany(['a0', 'a1', 'a2']))).toEqual([40, 40, 40])
+})
+
+it('large documents beside a busy key are read once each', async () => {
+  const { store, rival, clock, queries, read } = await setup()
+  const ids = Array.from({ length: 10 }, (_, at) => `doc/${at}`)
+  await clock.settled(Promise.all(ids.map((id) => rival.put(id, 'x'.repeat(70_000)))))
+  await clock.settled(Promise.all(ids.map((id) => store.updateMany(['k', id], ([k, doc]) => [`${k?.text() ?? ''}*`, `${doc?.text()}!`]))))
+  expect([queries.join().match(/doc\//g)?.length, await read()]).toEqual([10, '*'.repeat(10)])
+})
+
+it('a line whose rounds end early reads few keys in advance', async () => {
+  const { store, clock, queries } = await setup()
+  const sell = (at: number) => store.updateMany(['k', `doc/${at}`], () => (at % 2 === 0 ? ['', ''] : undefined))
+  await clock.settled(Promise.all(Array.from({ length: 60 }, (_, at) => sell(at))))
+  expect(queries.join().match(/doc\//g)?.length).toBeLessThanOrEqual(3 * 60)
+})
+
+it.each([2, 3, 10])('if one function in %i waits, the line loses at most one of them to one update at a time', async (period) => {
+  const { store, clock, sleep, read } = await setup()
+  const startMs = clock.now()
+  const update = (at: number) => store.json<number>().update('k', async (sum = 0) => (at % period === 0 && (await sleep(200)), sum + 1))
+  await clock.settled(Promise.all(Array.from({ length: 60 }, (_, at) => update(at))))
+  expect(clock.now() - startMs).toBeLessThanOrEqual(60 * 2 * ROUND_TRIP_MS + (60 / period + 1) * 200)
+  expect(await read()).toBe('60')
+})
+
+it('functions that wait run side by side while they leave the busy key alone, and still see its changes', async () => {
+  const { store, clock, sleep } = await setup()
+  const copy = (at: number) =>
+    store.json<number>().updateMany(['k', `doc/${at}`], ([k = 0]) => sleep(500).then(() => [at === 50 ? 1 : undefined, k]))
+  const results = await clock.settled(Promise.all(Array.from({ length: 100 }, (_, at) => copy(at))))
+  expect(results.map(([, doc]) => doc)).toEqual(results.map((_, at) => Number(at > 50)))
 })

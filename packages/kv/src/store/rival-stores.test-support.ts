@@ -1,0 +1,44 @@
+import { asIndex, asTerm, BalsaError, invariant, ManualClock, SeededRandom } from '@balsa/raft'
+import { KvStateMachine } from '../machine/kv-state-machine.js'
+import { MAX_CLUSTER_VERSION } from '../model/cluster-version.js'
+import { encodeCommand } from '../model/command.js'
+import { EmbeddedStore } from './embedded-store.js'
+
+export const ROUND_TRIP_MS = 10
+
+/** Two stores on one state machine. A request of `store` takes a round trip, and one of `rival` no time. */
+export async function rivalStores(options: { maxCalls?: number; deadlineMs?: number } = {}) {
+  const clock = new ManualClock()
+  const machine = new KvStateMachine()
+  const apply = (command: Uint8Array) => {
+    const entry = { index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: Math.floor(clock.now()), command }
+    const [result] = machine.applyAtOnce([entry])
+    invariant(result !== undefined, 'a command has a result')
+    return result
+  }
+  apply(encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
+  const sleep = (ms: number) => new Promise<void>((resolve) => clock.setTimer(ms, resolve))
+  const hidden = new Set<string>()
+  const queries: string[] = []
+  const open = (delayMs: number) =>
+    new EmbeddedStore(
+      {
+        propose: async (command) => (await sleep(delayMs), { result: apply(command) }),
+        watches: machine.watches,
+        async readWithAge(query) {
+          await sleep(delayMs)
+          const text = JSON.stringify(query, (_, value: unknown) => (value instanceof Uint8Array ? String.fromCharCode(...value) : value))
+          queries.push(text)
+          if ([...hidden].some((key) => text.includes(key))) throw new BalsaError('INVALID', 'scripted')
+          return { answer: machine.query(query), ageMs: 0 }
+        },
+        clusterVersion: () => machine.clusterVersion,
+      },
+      { clock, random: new SeededRandom(delayMs), ...options },
+    )
+  const [store, rival] = [open(ROUND_TRIP_MS), open(0)]
+  await clock.settled(Promise.all([store.put('warm', ''), rival.put('warm', '')]))
+
+  const read = async (key = 'k') => (await clock.settled(rival.get(key)))?.text()
+  return { clock, store, rival, read, sleep, hidden, queries }
+}
