@@ -155,7 +155,8 @@ export interface Store extends KeyValueStore, Jobs {
   increment(key: BytesLike, by?: number, options?: IncrementOptions): Promise<number>
   /**
    * Reads a key, calls `updater`, and writes its result unless the key has changed meanwhile. On a conflict it backs off and starts again.
-   * Returns the resulting entry, or null if the key does not exist.
+   * Returns the resulting entry, or null if the key does not exist. The store's later calls on the key wait for the update, but reads and
+   * plain writes pass it while a promise that `updater` has returned is pending.
    * @throws Whatever `updater` throws, with nothing written; DEADLINE if conflicts last until the deadline; FENCED.
    * @example
    * await store.update('tags', (entry) => `${entry?.text() ?? ''} new`)

@@ -1,10 +1,10 @@
 /** The keys that a call can read and change, as far as its request says. */
 import { type ByteString, keyToString } from '../../backend/byte-string.js'
+import type { WriteCommand } from '../../model/command.js'
 import { boundsOf, type KeyRange, type RangeRequest } from '../../model/key-range.js'
 import { queueKey } from '../../model/lease-ids.js'
 import type { Txn } from '../../model/txn.js'
 import type { StoreRequest } from '../calls/backend.js'
-import type { Draft } from '../calls/commands.js'
 
 /** One key, or the keys with `from` <= key < `to`. */
 export type Span = ByteString | { readonly from: string; readonly to: string }
@@ -33,7 +33,7 @@ export const NO_KEYS: Footprint = reading(NONE)
 export const lockFootprint = (prefix: Uint8Array, lease: bigint): Footprint =>
   writing([keyToString(queueKey(prefix, lease)), leaseName(lease)])
 
-export function writeFootprint(draft: Draft): Footprint {
+export function writeFootprint(draft: WriteCommand): Footprint {
   switch (draft.type) {
     case 'txn':
       return txnFootprint(draft.txn)
