@@ -25,7 +25,9 @@ describe.each([
   afterAll(() => store.close())
   beforeEach(async () => {
     await store.delete({ prefix: '' })
-    for (const id of await store.leases()) await store.revokeLease(id)
+    // The lease of a message lasts a second, so it may expire after it was listed.
+    for (const id of await store.leases())
+      await store.revokeLease(id).catch((error) => expect(error).toHaveProperty('code', 'LEASE_NOT_FOUND'))
   })
 
   it.each(dailyCallConformance())('$name', ({ run }) => run(store))

@@ -103,17 +103,20 @@ describe('keys', () => {
       expect([done, await keys()]).toEqual([[3], []])
     })
 
-    it.each(['get', 'cancel'] as const)('%s finds a job that is replaced during the call', async (call) => {
-      const queue = store.queue('q')
-      await queue.add(1, key)
-      const transaction = store.transaction.bind(store)
+    it.each(['get', 'cancel'] as const)('%s finds a job that another instance replaces during the call', async (call) => {
+      const deployment = new Deployment()
+      const [own, other] = [deployment.start().store, deployment.start().store]
+      const queue = own.queue('q')
+      await deployment.done(queue.add(1, key))
+      const transaction = own.transaction.bind(own)
+      const replace = () => other.queue('q').add(2, { ...key, replace: true })
       // The first two transactions look up the job's id.
-      vi.spyOn(store, 'transaction')
+      vi.spyOn(own, 'transaction')
         .mockImplementationOnce(transaction)
         .mockImplementationOnce(transaction)
-        .mockImplementationOnce((...args) => queue.add(2, { ...key, replace: true }).then(() => transaction(...args)))
-      if (call === 'get') expect(await queue.get(key)).toMatchObject({ data: 2 })
-      else expect([await queue.cancel(key), await queue.get(key)]).toEqual([true, null])
+        .mockImplementationOnce((...args) => replace().then(() => transaction(...args)))
+      if (call === 'get') expect(await deployment.done(queue.get(key))).toMatchObject({ data: 2 })
+      else expect([await deployment.done(queue.cancel(key)), await deployment.done(queue.get(key))]).toEqual([true, null])
     })
 
     it('replace aborts a running job only under a once key', async () => {

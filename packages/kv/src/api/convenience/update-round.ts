@@ -65,7 +65,7 @@ export class Round implements RoundControl {
     }
     await this.#written
     this.#limits.roundEnded(this.#updates.length, this.#updates.filter(({ isSettled }) => isSettled).length)
-    // Another process has written the key. An update whose budget ends meanwhile fails by itself.
+    // Another process keeps writing the key. An update whose budget ends meanwhile fails by itself.
     if (this.#hasLostKey) await this.#first.update.budget.backOff(this.#writes).catch(() => undefined)
   }
 
@@ -164,7 +164,8 @@ export class Round implements RoundControl {
         waiting.succeed(withWritten(entries, written))
         return true
       }
-      this.#hasLostKey ||= waiting === this.#first
+      waiting.conflicts += 1
+      this.#hasLostKey ||= waiting === this.#first && waiting.conflicts > 1
       waiting.waitAgain()
     } catch (error) {
       // A refusal may be due to an earlier write, which has failed, or whose predicted values make the transaction too large.

@@ -20,6 +20,8 @@ export class WaitingUpdate extends PendingCall {
   round: RoundControl | null = null
   /** A run of the function whose result no round has taken yet. The function never runs twice at the same time. */
   run: FunctionRun | null = null
+  /** How many of its writes have found a key changed. */
+  conflicts = 0
   readonly #onSettled: () => void
   #state: 'pending' | 'writing' | 'settled' = 'pending'
   /** Why the update must end as soon as it is known to have had no effect. */
