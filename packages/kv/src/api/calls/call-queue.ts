@@ -213,7 +213,7 @@ export class CallQueue {
 
   #admit(bytes: number, calls: number): void {
     const pendingBytes = this.#bytes + this.#gets.bytes
-    if (calls >= this.#maxCalls || pendingBytes + bytes > this.#maxCallBytes) {
+    if (calls >= this.#maxCalls || (bytes !== 0 && pendingBytes + bytes > this.#maxCallBytes)) {
       throw new BalsaError('OVERLOADED', `${calls} calls with ${pendingBytes} bytes are waiting already`, {
         hint: 'Await earlier calls before making more.',
       })

@@ -1,18 +1,31 @@
 /**
- * Keeps updates from deadlocking. An update waits for the functions of earlier updates of its keys, and such a function may be waiting for
- * it. The function's update then gives up its place, and joins the line again when the function has ended. That happens:
+ * Limits how long a function that waits holds up the later updates of its keys.
+ *
+ * Their functions run early, on the stored values, once it has waited for a sixteenth of their deadline, or if the functions of their line
+ * leave its busy key alone. Their results are still taken in order.
+ *
+ * The function may also be waiting for one of those updates. To end that deadlock, its update gives up its place, and joins the line again
+ * when the function has ended. That happens:
  *
  * - At once, if the function has itself called an update that waits for it.
- * - Otherwise when the function has waited for half the deadline of an update behind it. The store cannot see all that a function awaits: it
- *   may be a lock whose holder awaits that update.
+ * - Otherwise when it has waited for half the deadline of an update whose result is ready. The store cannot see all that a function awaits:
+ *   it may be a lock whose holder awaits that update.
  */
 import type { Timer } from '@balsa/raft'
 import type { CallOrder } from '../order/call-order.js'
 import type { Ticket } from '../order/ticket.js'
 import type { WaitingUpdate } from './waiting-update.js'
 
-/** How long an update without a deadline lets one function hold it up. */
-const PATIENCE_WITHOUT_DEADLINE_MS = 5000
+const RUN_EARLY_FRACTION = 1 / 16
+const PASS_FRACTION = 1 / 2
+/** The deadline to which these fractions apply for an update without one. */
+const ASSUMED_DEADLINE_MS = 10_000
+const CHECK_EVERY_MS = 50
+
+export interface EarlyRuns {
+  leavesKeyAlone(update: WaitingUpdate): boolean
+  runEarly(update: WaitingUpdate): void
+}
 
 export class PausedFunctions {
   readonly #order: CallOrder
@@ -21,10 +34,12 @@ export class PausedFunctions {
   /** The pending updates that each running function has called, and the reverse. */
   readonly #called = new Map<WaitingUpdate, Set<WaitingUpdate>>()
   readonly #callers = new Map<Ticket['call'], WaitingUpdate>()
-  readonly #timers = new Map<WaitingUpdate, Timer>()
+  readonly #early: EarlyRuns
+  #timer: Timer | null = null
 
-  constructor(order: CallOrder) {
+  constructor(order: CallOrder, early: EarlyRuns) {
     this.#order = order
+    this.#early = early
   }
 
   /** Records that the running function of `caller` has called an update. */
@@ -37,13 +52,14 @@ export class PausedFunctions {
   blocked(update: WaitingUpdate): void {
     const caller = this.#callers.get(update)
     if (caller !== undefined) this.#breakCycle(caller)
-    this.#limitWait(update)
+    this.#checkLater()
   }
 
   paused(update: WaitingUpdate): void {
     this.#sinceMs.set(update, this.#order.clock.now())
     this.#order.pause(update.ticket)
     this.#breakCycle(update)
+    this.#checkLater()
   }
 
   functionEnded(update: WaitingUpdate): void {
@@ -54,11 +70,13 @@ export class PausedFunctions {
 
   settled(update: WaitingUpdate): void {
     this.functionEnded(update)
-    this.#timers.get(update)?.cancel()
-    this.#timers.delete(update)
     const caller = this.#callers.get(update)
     if (caller !== undefined) this.#called.get(caller)?.delete(update)
     this.#callers.delete(update)
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
   }
 
   /** An update that has given up its place is still awaited by its own caller, so this also checks the callers above. */
@@ -66,29 +84,32 @@ export class PausedFunctions {
     for (let caller: WaitingUpdate | undefined = first; caller !== undefined; caller = this.#callers.get(caller)) {
       const called = this.#called.get(caller)
       if (called === undefined || !this.#sinceMs.has(caller)) continue
-      const waiting = this.#order.updates.withWaiting([caller.ticket], ({ call }) => this.#callers.get(call)?.ticket)
+      const waiting = this.#order.updates.withWaiting([caller.ticket], { callerOf: ({ call }) => this.#callers.get(call)?.ticket })
       if ([...called].some(({ ticket }) => waiting.has(ticket))) this.#giveUpPlace(caller)
     }
   }
 
-  #limitWait(update: WaitingUpdate): void {
+  #checkLater(): void {
+    if (this.#sinceMs.size > 0) this.#timer ??= this.#order.clock.setTimer(CHECK_EVERY_MS, () => this.#check())
+  }
+
+  /** Visits each stalled update once, behind the function that has waited longest. */
+  #check(): void {
     const { clock, updates } = this.#order
-    this.#timers.get(update)?.cancel()
-    if (update.ticket.blocker === null) return
-    const patienceMs = Number.isFinite(update.deadlineMs) ? update.deadlineMs / 2 : PATIENCE_WITHOUT_DEADLINE_MS
-    let delayMs = patienceMs
+    this.#timer = null
+    const visited = new Set<Ticket>()
     for (const [paused, sinceMs] of this.#sinceMs) {
-      const leftMs = sinceMs + patienceMs - clock.now()
-      if (leftMs > 0) {
-        delayMs = Math.max(1, leftMs)
-        break
+      const stalled = [...updates.withWaiting([paused.ticket], { visited })].map(({ call }) => call as WaitingUpdate)
+      let lastPassingId = 0
+      for (const update of stalled) {
+        visited.add(update.ticket)
+        const fraction = (clock.now() - sinceMs) / (Number.isFinite(update.deadlineMs) ? update.deadlineMs : ASSUMED_DEADLINE_MS)
+        if (update.needsRun && (fraction >= RUN_EARLY_FRACTION || this.#early.leavesKeyAlone(update))) this.#early.runEarly(update)
+        if (update.run?.outcome && fraction >= PASS_FRACTION) lastPassingId = Math.max(lastPassingId, update.ticket.id)
       }
-      if (paused !== update && updates.withWaiting([paused.ticket]).has(update.ticket)) this.#giveUpPlace(paused)
+      for (const update of stalled) if (update.ticket.id < lastPassingId && this.#sinceMs.has(update)) this.#giveUpPlace(update)
+      if (stalled.length > 1) this.#checkLater()
     }
-    this.#timers.set(
-      update,
-      clock.setTimer(delayMs, () => this.#limitWait(update)),
-    )
   }
 
   #giveUpPlace(update: WaitingUpdate): void {

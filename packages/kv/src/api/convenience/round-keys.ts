@@ -62,5 +62,5 @@ export class RoundKeys {
   }
 }
 
-const changesKey = (outcome: RunOutcome | null, at: number): boolean =>
+export const changesKey = (outcome: RunOutcome | null, at: number): boolean =>
   outcome !== null && 'changes' in outcome && outcome.changes.values[at] !== undefined

@@ -24,6 +24,11 @@ export class RoundLimits {
     return Math.min(this.#size, this.window.size)
   }
 
+  /** Whether the line's functions have left its busy key alone for so long that more than a round's may run at once. */
+  get leavesKeyAlone(): boolean {
+    return this.functionsAtOnce > MAX_ROUND_SIZE
+  }
+
   /** Whether a function may run on a value that is not stored yet. */
   get mayPredict(): boolean {
     return this.#lostMs === 0

@@ -12,7 +12,7 @@ import type { ConvenienceEnvironment } from './budget.js'
 import { FunctionRun } from './function-run.js'
 import { PausedFunctions } from './paused-functions.js'
 import { MAX_ROUND_SIZE, RoundLimits } from './round-limits.js'
-import type { Entries, Seen, Update } from './update-attempt.js'
+import { type Entries, readKeys, type Seen, type Update } from './update-attempt.js'
 import { Round } from './update-round.js'
 import { WaitingUpdate } from './waiting-update.js'
 
@@ -22,13 +22,17 @@ export class UpdateLines {
   readonly #functions: PausedFunctions
   readonly #pending = new CallMap<{ readonly id: number }, WaitingUpdate>()
   readonly #limits = new WeakMap<NonNullable<Ticket['line']>, RoundLimits>()
+  readonly #readingEarly = new Set<WaitingUpdate>()
   /** The updates that may be able to start a round. */
   #due: WaitingUpdate[] = []
 
   constructor(environment: ConvenienceEnvironment) {
     this.#environment = environment
     this.#order = environment.commands.order
-    this.#functions = new PausedFunctions(this.#order)
+    this.#functions = new PausedFunctions(this.#order, {
+      leavesKeyAlone: (waiting) => this.#limitsOf(waiting).leavesKeyAlone,
+      runEarly: (waiting) => void this.#runEarly(waiting),
+    })
   }
 
   /** Runs the update after the earlier calls on its keys, and repeats it after conflicts. */
@@ -49,6 +53,7 @@ export class UpdateLines {
   /** Rejects the pending updates. One whose write is in flight gets the outcome of that write. */
   refuseAll(error: BalsaError): void {
     for (const key of this.#pending.keys()) this.#pending.get(key)?.refuse(error)
+    this.#functions.stop()
   }
 
   #enter({ names, fence }: Update): Ticket {
@@ -83,10 +88,14 @@ export class UpdateLines {
     this.#due = []
   }
 
-  #start(first: WaitingUpdate): void {
-    const { line } = first.ticket
+  #limitsOf({ ticket: { line } }: WaitingUpdate): RoundLimits {
     const limits = (line && this.#limits.get(line)) ?? new RoundLimits(this.#environment.clock)
     if (line !== null) this.#limits.set(line, limits)
+    return limits
+  }
+
+  #start(first: WaitingUpdate): void {
+    const limits = this.#limitsOf(first)
     const updates = this.#roundOf(first, limits.size)
     const round = new Round(this.#environment, updates, limits, (waiting, seen) => this.#runFunction(waiting, seen))
     for (const waiting of updates) waiting.round = round
@@ -113,6 +122,16 @@ export class UpdateLines {
       tickets.add(ticket)
     }
     return round
+  }
+
+  /** Runs the function before the update's turn. Its round takes the result if the keys are still the same, and reports a failing read. */
+  async #runEarly(waiting: WaitingUpdate): Promise<void> {
+    if (this.#readingEarly.has(waiting)) return
+    this.#readingEarly.add(waiting)
+    const entries = await readKeys(this.#environment, waiting.update.keys, waiting.update.budget).catch(() => null)
+    this.#readingEarly.delete(waiting)
+    const seen = entries?.map((entry) => ({ entry }))
+    if (seen !== undefined && waiting.needsRun) waiting.run = this.#runFunction(waiting, seen)
   }
 
   #runFunction(waiting: WaitingUpdate, seen: readonly Seen[]): FunctionRun {

@@ -13,7 +13,7 @@ import { BalsaError } from '@balsa/raft'
 import { ChainLink } from '../calls/chain-link.js'
 import type { ConvenienceEnvironment } from './budget.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
-import { RoundKeys } from './round-keys.js'
+import { changesKey, RoundKeys } from './round-keys.js'
 import type { RoundLimits } from './round-limits.js'
 import { type Changes, isEmpty, isPredicted, readKeys, type Seen, withWritten, writeChanges } from './update-attempt.js'
 import type { RoundControl, WaitingUpdate } from './waiting-update.js'
@@ -61,7 +61,8 @@ export class Round implements RoundControl {
       if (at > 0) this.#limits.saved(this.#readMs)
       if (!this.#keepsOrder && this.#keys.changesCompared(waiting.update, run.outcome)) await this.#written
       if (this.#isOpen(waiting)) this.#conclude(waiting, run, run.outcome)
-      if (run.hasPaused) this.#runAhead(this.#updates.slice(at + 1))
+      if (this.#changesBusyKey(waiting, run.outcome)) this.#limits.functionsAtOnce = 1
+      else if (run.hasPaused) this.#runAhead(this.#updates.slice(at + 1))
     }
     await this.#written
     this.#limits.roundEnded(this.#updates.length, this.#updates.filter(({ isSettled }) => isSettled).length)
@@ -79,11 +80,14 @@ export class Round implements RoundControl {
   }
 
   async #read(): Promise<void> {
-    const { clock } = this.#environment
+    const { clock, commands } = this.#environment
     const startMs = clock.now()
     const keys = new Map(this.#updates.flatMap(({ update }) => update.names.map((name, at) => [name, update.keys[at] as Uint8Array])))
     try {
-      this.#keys.load([...keys.keys()], await readKeys(this.#environment, [...keys.values()], this.#first.update.budget))
+      const entries = await readKeys(this.#environment, [...keys.values()], this.#first.update.budget)
+      this.#keys.load([...keys.keys()], entries)
+      const leases = entries.map((entry) => entry?.lease ?? 0n)
+      for (const { ticket } of this.#updates) commands.order.foundLeases(ticket, leases)
       this.#readMs = clock.now() - startMs
     } catch (error) {
       this.end()
@@ -119,15 +123,17 @@ export class Round implements RoundControl {
     return waiting.run
   }
 
+  #changesBusyKey({ update, ticket }: WaitingUpdate, outcome: RunOutcome): boolean {
+    const { updates } = this.#environment.commands.order
+    return update.names.some((name, at) => changesKey(outcome, at) && updates.of(name).at(-1) !== ticket)
+  }
+
   /** Functions that wait, but leave the busy key alone, run side by side. Their results are still taken in order. */
   #runAhead(later: readonly WaitingUpdate[]): void {
     const limits = this.#limits
     for (const waiting of later.slice(0, limits.functionsAtOnce)) {
       const { update, run } = waiting
-      if (this.#keys.of(update).some(isPredicted)) {
-        limits.functionsAtOnce = 1
-        return
-      }
+      if (this.#keys.of(update).some(isPredicted)) return
       if (run === null || (run.outcome !== null && !this.#keys.canConfirm(update, run))) this.#begin(waiting)
     }
     limits.functionsAtOnce *= 2

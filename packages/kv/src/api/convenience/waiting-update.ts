@@ -45,6 +45,11 @@ export class WaitingUpdate extends PendingCall {
     return this.#state === 'settled'
   }
 
+  /** Whether its function is due to run: it has no run, and no write in flight. */
+  get needsRun(): boolean {
+    return this.#state === 'pending' && this.run === null
+  }
+
   startWrite(): void {
     this.#state = 'writing'
   }

@@ -48,11 +48,17 @@ describe('a read', () => {
 })
 
 describe('a write behind an update', () => {
-  it('stays ahead of later writes and updates of other keys', async () => {
+  it('stays ahead of later writes of other keys', async () => {
     const { store, clock } = await setup()
-    const calls = [store.update('a', () => ''), store.put('a', ''), store.put('b', ''), store.update('c', () => '')]
+    const calls = [store.update('a', () => ''), store.put('a', ''), store.put('b', '')]
     const revisions = (await clock.settled(Promise.all(calls))).map((result) => Number(result?.revision))
     expect(revisions).toEqual(revisions.toSorted((a, b) => a - b))
+  })
+
+  it('holds up no update of another key', async () => {
+    const { store, roundTrips } = await setup()
+    const pairs = [...'abc'].flatMap((key) => [store.update(key, () => ''), store.touch(key, 60_000)])
+    expect(await roundTrips(...pairs)).toEqual([2, 3, 2, 3, 2, 3])
   })
 
   it('has no effect if it ends while it waits, and holds up nothing afterwards', async () => {
@@ -79,6 +85,24 @@ describe('a write behind an update', () => {
     const codes = await clock.settled(Promise.all(calls.map(codeOf)))
     expect([codes[0], codes[4], await read()]).toEqual(['STOPPED', 'STOPPED', 'ab'])
   })
+})
+
+it("a revocation waits for the updates of its lease's keys, and for others only until they have read", async () => {
+  const { store, clock, read, roundTrips } = await setup()
+  const [own, other] = await clock.settled(Promise.all([store.grantLease(60_000), store.grantLease(60_000)]))
+  await clock.settled(store.put('k', '', { lease: own.id }))
+  const updates = () => Promise.all([1, 2, 3].map(() => store.update('k', (entry) => `${entry?.version}`)))
+  expect(await roundTrips(updates(), store.revokeLease(other.id))).toEqual([4, 2])
+  expect([await roundTrips(updates(), store.revokeLease(own.id)), await read()]).toEqual([[4, 5], undefined])
+})
+
+it('cancellations and additions of different jobs take no longer together than one pair', async () => {
+  const { store, clock, roundTrips } = await setup()
+  const queue = store.queue('q')
+  const [first, ...others] = await clock.settled(Promise.all([1, 2, 3, 4].map((data) => queue.add(data))))
+  const pair = (id = '') => Promise.all([queue.cancel(id), queue.add(0, { once: id })])
+  const [alone] = await roundTrips(pair(first?.id))
+  expect(await roundTrips(...others.map(({ id }) => pair(id)))).toEqual([alone, alone, alone])
 })
 
 it('a lock is released after an earlier update with its fence', async () => {
@@ -121,6 +145,25 @@ describe('a function that waits', () => {
       second.then(() => held.release()),
     )
     expect([passedAfter, await read()]).toEqual([53, 'ab'])
+  })
+
+  it('is passed together with other functions that hang', async () => {
+    const { store, clock } = await setup()
+    for (let at = 0; at < 3; at++) void codeOf(store.update('k', never))
+    expect((await clock.settled(store.update('k', () => 'a')))?.text()).toBe('a')
+  })
+
+  it('is not passed by functions that wait as long', async () => {
+    const { store, clock, sleep } = await setup()
+    const fill = (at: number) => store.json<number>().update('k', (value) => value ?? sleep(6000).then(() => at))
+    expect(await clock.settled(Promise.all([1, 2, 3].map(fill)))).toEqual([1, 1, 1])
+  })
+
+  it('and only reads a shared key costs the updates behind it no deadline', async () => {
+    const { store, clock, sleep } = await setup()
+    const price = (at: number) => store.updateMany(['rates', `item/${at}`], () => sleep(4000).then(() => [undefined, '']))
+    const calls = Array.from({ length: 30 }, (_, at) => sleep(300 * at).then(() => price(at)))
+    expect(await clock.settled(Promise.all(calls))).toHaveLength(30)
   })
 
   const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [1, 2, 3, 4]

@@ -5,7 +5,9 @@
  * - An update waits until the writes and updates that share a key with it have ended.
  * - A write waits until the updates that share a key with it have ended. It need not wait for the end of a write, because the cluster applies
  *   writes in the order in which they were sent. etcd does not, so there a write also waits for those that share a key with it.
- * - Writes and updates wait until all earlier writes have been sent (not on etcd), and all earlier watches have started.
+ * - A write waits until all earlier writes have been sent, except on etcd. An update does not, or pairs of an update and a write would run
+ *   one at a time, whatever their keys.
+ * - Writes and updates wait until all earlier watches have started.
  *
  * A call waits only for earlier calls, so they cannot deadlock. But an update's function may await a later call. Reads and writes therefore
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
@@ -29,11 +31,13 @@ export class CallOrder {
   readonly #unindexed = new CallMap<Ticket, true>()
   /** The writes that have not been sent and the watches that have not started, in call order. */
   readonly #unsent: Ticket[] = []
+  readonly #watches: Ticket[] = []
   /** The reads and writes whose blocker is an update. */
-  readonly #behindUpdates = new Set<Ticket>()
+  readonly #readsBehindUpdates = new Set<Ticket>()
+  readonly #writesBehindUpdates = new Set<Ticket>()
   /** The tickets that must look for a blocker again. */
   readonly #woken: Ticket[] = []
-  #isRecheckDue = false
+  readonly #dueRechecks = new Set<ReadonlySet<Ticket>>()
   #lastId = 0
   #size = 0
 
@@ -53,7 +57,8 @@ export class CallOrder {
     this.#park(ticket)
     const ahead = kind === 'update' ? this.updates.before(ticket)[0] : this.keepsOrder ? null : ticket.blocker
     if (ahead?.kind === kind) ticket.line = ahead.line ??= new Line(this.clock)
-    if (kind === 'watch' || (kind === 'write' && this.keepsOrder)) this.#unsent.push(ticket)
+    if (kind === 'watch') this.#watches.push(ticket)
+    if (kind === 'write' && this.keepsOrder) this.#unsent.push(ticket)
     return this.#add(ticket)
   }
 
@@ -80,17 +85,18 @@ export class CallOrder {
   /** Records that the update's function has begun to wait. */
   pause(update: Ticket): void {
     this.updates.setPaused(update, true)
-    if (this.#isRecheckDue || this.#behindUpdates.size === 0) return
-    // One pass serves all functions that pause in this event-loop iteration.
-    this.#isRecheckDue = true
-    this.clock.defer(() => {
-      this.#isRecheckDue = false
-      this.#wake(this.#behindUpdates)
-    })
+    this.#recheckSoon(this.#readsBehindUpdates)
+    this.#recheckSoon(this.#writesBehindUpdates)
   }
 
   resume(update: Ticket): void {
     this.updates.setPaused(update, false)
+  }
+
+  /** Records the leases that the update has found on its keys. The revocation of another lease need not wait for it. */
+  foundLeases(update: Ticket, leases: readonly bigint[]): void {
+    update.leases = leases
+    this.#recheckSoon(this.#writesBehindUpdates)
   }
 
   /** Records that the call has ended, whatever its outcome. */
@@ -103,7 +109,7 @@ export class CallOrder {
     this.#size -= 1
     if (kind === 'update') this.updates.remove(ticket)
     else if (kind === 'write' && this.#unindexed.remove(ticket) === undefined) this.#index('remove', ticket)
-    removeFrom(this.#unsent, ticket)
+    removeFrom(kind === 'watch' ? this.#watches : this.#unsent, ticket)
     if (line !== null && call !== null) {
       line.remove(call)
       if (begunMs !== null) line.turnEnded({ begunMs, deadlineMs: call.deadlineMs }, !hasTimedOut(call, this.clock.now()))
@@ -125,7 +131,7 @@ export class CallOrder {
       case 'update':
         return this.updates.before(ticket)[0] ?? this.#writeBefore(ticket)
       case 'write':
-        return (this.keepsOrder ? itemBefore(this.#unsent, ticket) : this.#writeBefore(ticket)) ?? this.#updateBefore(ticket)
+        return this.#writeBefore(ticket) ?? this.#updateBefore(ticket)
       case 'watch':
         return undefined
     }
@@ -135,14 +141,17 @@ export class CallOrder {
   #updateBefore(write: Ticket): Ticket | undefined {
     const { updates } = this
     if (updates.isEmpty) return undefined
-    const { reads, writes, deletesUnknownKeys } = write.footprint
-    return updates.changing(write, deletesUnknownKeys ? ALL_KEYS : [...reads, ...writes]) ?? updates.fencedBy(write, writes)
+    const { reads, writes, follows = [], revokes } = write.footprint
+    if (revokes !== undefined) return updates.onLease(write, revokes)
+    return updates.changing(write, [...reads, ...writes, ...follows]) ?? updates.fencedBy(write, writes)
   }
 
-  /** Returns an earlier write or watch that is unsent, or an earlier write that shares a key which one of the two changes. */
+  /** Returns an earlier watch or write that this write or update must not overtake. */
   #writeBefore(ticket: Ticket): Ticket | undefined {
+    const watch = itemBefore(this.#watches, ticket)
+    if (ticket.kind === 'write' && this.keepsOrder) return itemBefore(this.#unsent, ticket) ?? watch
     const { reads, writes } = ticket.footprint
-    return itemBefore(this.#unsent, ticket) ?? this.#changing(ticket, [...reads, ...writes]) ?? this.#compared.lastBefore(ticket, writes)
+    return watch ?? this.#changing(ticket, [...reads, ...writes]) ?? this.#compared.findBefore(ticket, writes)
   }
 
   /** Returns an earlier write that may change one of these keys. */
@@ -151,14 +160,14 @@ export class CallOrder {
       this.#unindexed.remove(next.key)
       this.#index('add', next.key)
     }
-    return this.#written.lastBefore(ticket, spans)
+    return this.#written.findBefore(ticket, spans)
   }
 
   #index(action: 'add' | 'remove', write: Ticket): void {
-    const { reads, writes, deletesUnknownKeys } = write.footprint
+    const { reads, writes, revokes } = write.footprint
     this.#written[action](write, writes)
     this.#compared[action](write, reads)
-    if (deletesUnknownKeys) this.#written[action](write, ALL_KEYS)
+    if (revokes !== undefined) this.#written[action](write, ALL_KEYS)
   }
 
   /** Makes the ticket wait for a blocker, if it has one, and returns that. */
@@ -168,7 +177,8 @@ export class CallOrder {
     ticket.blocker = blocker
     blocker.blocked ??= new Set()
     blocker.blocked.add(ticket)
-    if (blocker.kind === 'update' && ticket.kind !== 'update') this.#behindUpdates.add(ticket)
+    if (blocker.kind === 'update' && ticket.kind === 'read') this.#readsBehindUpdates.add(ticket)
+    if (blocker.kind === 'update' && ticket.kind === 'write') this.#writesBehindUpdates.add(ticket)
     return blocker
   }
 
@@ -176,7 +186,18 @@ export class CallOrder {
     if (ticket.blocker === null) return
     ticket.blocker.blocked?.delete(ticket)
     ticket.blocker = null
-    this.#behindUpdates.delete(ticket)
+    this.#readsBehindUpdates.delete(ticket)
+    this.#writesBehindUpdates.delete(ticket)
+  }
+
+  /** One pass serves all updates that change their state in this event-loop iteration. */
+  #recheckSoon(tickets: ReadonlySet<Ticket>): void {
+    if (tickets.size === 0 || this.#dueRechecks.has(tickets)) return
+    this.#dueRechecks.add(tickets)
+    this.clock.defer(() => {
+      this.#dueRechecks.delete(tickets)
+      this.#wake(tickets)
+    })
   }
 
   /** A call that gets its turn can wake the next one. The outermost `#wake` handles them all, so a long line needs no deep stack. */

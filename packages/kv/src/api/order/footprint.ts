@@ -12,8 +12,10 @@ export type Span = ByteString | { readonly from: string; readonly to: string }
 export interface Footprint {
   readonly reads: readonly Span[]
   readonly writes: readonly Span[]
-  /** Set for the revocation of a lease, which deletes keys that the client does not know. */
-  readonly deletesUnknownKeys?: true
+  /** For a write: keys whose earlier updates it waits for, although later updates need not wait for it. */
+  readonly follows?: readonly Span[]
+  /** For a revocation: the lease, whose keys the client does not know. */
+  readonly revokes?: bigint
 }
 
 /** No byte has this character. So the names that begin with it lie behind all keys, and can stand for leases and for the history. */
@@ -40,7 +42,7 @@ export function writeFootprint(draft: WriteCommand): Footprint {
     case 'acquire':
       return lockFootprint(draft.key, draft.lease)
     case 'leaseRevoke':
-      return { ...writing([leaseName(draft.lease)]), deletesUnknownKeys: true }
+      return { ...writing([leaseName(draft.lease)]), revokes: draft.lease }
     case 'leaseGrant':
     case 'leaseKeepAlive':
       return writing([draft.lease === 0n ? newLeaseName() : leaseName(draft.lease)])

@@ -1,5 +1,6 @@
 /** Finds the pending calls that have a key, or a key in a range. */
 import { OrderedMap } from '../../backend/ordered-map.js'
+import { RangeIndex } from '../../watch/range-index.js'
 import type { Span } from './footprint.js'
 
 type Range = Exclude<Span, string>
@@ -9,61 +10,85 @@ interface Numbered {
   readonly id: number
 }
 
+/** A search in a range looks at this many keys at each end first. Any earlier item will do, and the latest is often at one end. */
+const END_KEYS = 8
+
 export class KeyIndex<Item extends Numbered> {
-  /** The items of each key, in call order. */
+  readonly #all: Item[] = []
+  /** The items of each key, in call order. A range also counts as its first key, so that a range which begins before it finds it. */
   readonly #keys = new OrderedMap<Item[]>()
-  /** Few calls have a range, so a search visits them all. */
-  readonly #ranges = new Map<string, Range & { readonly items: Item[] }>()
+  /** The items of each range, in call order, by the range's name and by the keys that it covers. */
+  readonly #ranges = new Map<string, Item[]>()
+  readonly #covering = new RangeIndex<Item[]>()
 
   get isEmpty(): boolean {
-    return this.#keys.size === 0 && this.#ranges.size === 0
+    return this.#all.length === 0
   }
 
   /** Items must be added in call order. */
   add(item: Item, spans: readonly Span[]): void {
+    if (spans.length > 0) this.#all.push(item)
     for (const span of spans) {
-      const items = this.itemsOf(span)
-      if (items !== undefined) items.push(item)
-      else if (typeof span === 'string') this.#keys.set(span, [item])
-      else this.#ranges.set(nameOf(span), { ...span, items: [item] })
+      append(this.#keys, startOf(span), item)
+      if (typeof span === 'string') continue
+      const items = append(this.#ranges, nameOf(span), item)
+      if (items.length === 1) this.#covering.add(span, items)
     }
   }
 
   remove(item: Item, spans: readonly Span[]): void {
+    if (spans.length > 0) removeFrom(this.#all, item)
     for (const span of spans) {
-      const items = this.itemsOf(span) ?? []
-      if (items.length > 1) removeFrom(items, item)
-      else if (typeof span === 'string') this.#keys.delete(span)
-      else this.#ranges.delete(nameOf(span))
+      drop(this.#keys, startOf(span), item)
+      if (typeof span === 'string') continue
+      const items = drop(this.#ranges, nameOf(span), item)
+      if (items.length === 0) this.#covering.remove(span, items)
     }
   }
 
-  /** The items that were added with exactly this span, in call order. */
-  itemsOf(span: Span): Item[] | undefined {
-    return typeof span === 'string' ? this.#keys.get(span) : this.#ranges.get(nameOf(span))?.items
+  /** The items of one key, in call order. */
+  itemsOf(key: Span): readonly Item[] | undefined {
+    return this.#keys.get(startOf(key))
   }
 
-  /** Returns the latest item before `item` that overlaps the spans. `pick` finds it among the items of one key or range. */
-  lastBefore(item: Item, spans: readonly Span[], pick: typeof itemBefore<Item> = itemBefore): Item | undefined {
-    if (this.isEmpty) return undefined
+  /** Returns an item before `item` that overlaps the spans, if possible a late one. `pick` chooses among the items of one key or range. */
+  findBefore(item: Item, spans: readonly Span[], pick: typeof itemBefore<Item> = itemBefore): Item | undefined {
+    if (itemBefore(this.#all, item) === undefined) return undefined
     let last: Item | undefined
     const visit = (items: readonly Item[] | undefined): void => {
       const found = items && pick(items, item)
       if (found !== undefined && (last === undefined || found.id > last.id)) last = found
     }
-    for (const span of spans) {
-      if (typeof span === 'string') visit(this.#keys.get(span))
-      else for (const { value } of this.#keys.page(span.from, span.to, false, Number.POSITIVE_INFINITY)) visit(value)
-      for (const range of this.#ranges.values()) if (overlaps(range, span)) visit(range.items)
+    const scan = ({ from, to }: Range, isReverse: boolean, limit: number): void => {
+      for (const { value } of this.#keys.page(from, to, isReverse, limit)) visit(value)
     }
+    for (const span of spans) {
+      if (this.#ranges.size > 0) this.#covering.find(startOf(span)).forEach(visit)
+      if (typeof span === 'string') visit(this.#keys.get(span))
+      else for (const isReverse of [false, true]) scan(span, isReverse, END_KEYS)
+    }
+    for (const span of spans) if (last === undefined && typeof span !== 'string') scan(span, false, Number.POSITIVE_INFINITY)
     return last
   }
 }
 
+const startOf = (span: Span): string => (typeof span === 'string' ? span : span.from)
 const nameOf = ({ from, to }: Range): string => `${from.length} ${from}${to}`
 
-const overlaps = ({ from, to }: Range, span: Span): boolean =>
-  typeof span === 'string' ? from <= span && span < to : from < span.to && span.from < to
+type Lists<Item> = OrderedMap<Item[]> | Map<string, Item[]>
+
+function append<Item>(lists: Lists<Item>, name: string, item: Item): Item[] {
+  const items = lists.get(name) ?? []
+  if (items.push(item) === 1) lists.set(name, items)
+  return items
+}
+
+function drop<Item extends Numbered>(lists: Lists<Item>, name: string, item: Item): Item[] {
+  const items = lists.get(name) ?? []
+  removeFrom(items, item)
+  if (items.length === 0) lists.delete(name)
+  return items
+}
 
 /** How many of the items, which are in call order, have a lower id. */
 function countBefore(items: readonly Numbered[], id: number): number {

@@ -2,9 +2,16 @@
  * The updates of a `CallOrder`. An update is *paused* while its function waits for something, and *stalled* if it is paused or waits for a
  * stalled update. Reads and plain writes pass a stalled update, because the function may be waiting for them.
  */
-import type { Span } from './footprint.js'
+import { ALL_KEYS, type Span } from './footprint.js'
 import { itemAfter, itemBefore, KeyIndex } from './key-index.js'
 import type { Ticket } from './ticket.js'
+
+interface Search {
+  /** Names the update whose function awaits this one, and so waits for it too. */
+  readonly callerOf?: (update: Ticket) => Ticket | undefined
+  /** Updates at which the search stops, because an earlier one has covered them. */
+  readonly visited?: ReadonlySet<Ticket>
+}
 
 export class PendingUpdates {
   readonly #byKey = new KeyIndex<Ticket>()
@@ -47,10 +54,11 @@ export class PendingUpdates {
     return update.footprint.writes.flatMap((key) => itemBefore(this.of(key), update) ?? [])
   }
 
-  /** Returns the given updates, and all that wait for them, also indirectly. `callerOf` names an update whose function awaits another. */
-  withWaiting(updates: Iterable<Ticket>, callerOf?: (update: Ticket) => Ticket | undefined): Set<Ticket> {
+  /** Returns the given updates, and all that wait for them, also indirectly. */
+  withWaiting(updates: Iterable<Ticket>, { callerOf, visited }: Search = {}): Set<Ticket> {
     const found = new Set(updates)
     for (const update of found) {
+      if (visited?.has(update) === true) continue
       if (!update.hasLeft) for (const key of update.footprint.writes) found.add(itemAfter(this.of(key), update) ?? update)
       found.add(callerOf?.(update) ?? update)
     }
@@ -60,12 +68,19 @@ export class PendingUpdates {
   /** Returns an earlier update of these keys that is not stalled. */
   changing(ticket: Ticket, spans: readonly Span[]): Ticket | undefined {
     // All updates of a key wait for its first one.
-    return this.#byKey.lastBefore(ticket, spans, (all) => (this.#isStalled(all[0] as Ticket) ? undefined : this.#activeBefore(all, ticket)))
+    return this.#byKey.findBefore(ticket, spans, (all) => (this.#isStalled(all[0] as Ticket) ? undefined : this.#activeBefore(all, ticket)))
+  }
+
+  /** Returns an earlier update that is not stalled, and whose keys may have this lease. Only the first update of a key has read it. */
+  onLease(ticket: Ticket, lease: bigint): Ticket | undefined {
+    return this.#byKey.findBefore(ticket, ALL_KEYS, (all) =>
+      all[0]?.leases?.includes(lease) === false ? undefined : this.#activeBefore(all, ticket),
+    )
   }
 
   /** Returns an earlier update that is not stalled, and whose fence is among these keys. */
   fencedBy(ticket: Ticket, spans: readonly Span[]): Ticket | undefined {
-    return this.#byFence.lastBefore(ticket, spans, (all) => this.#activeBefore(all, ticket))
+    return this.#byFence.findBefore(ticket, spans, (all) => this.#activeBefore(all, ticket))
   }
 
   #activeBefore(updates: readonly Ticket[], ticket: Ticket): Ticket | undefined {

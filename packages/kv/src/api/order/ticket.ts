@@ -18,6 +18,8 @@ export class Ticket {
   onTurn: (() => void) | null = null
   /** When the call's turn in its line began, or null. */
   begunMs: number | null = null
+  /** For an update: the leases that its keys had when it last read them. */
+  leases: readonly bigint[] | null = null
   hasLeft = false
   #footprint: Footprint | (() => Footprint)
 

@@ -34,7 +34,7 @@ const pathsOf = (keys: Keys): string[] =>
 
 export function addition(keys: Keys): QueueCall {
   const paths = pathsOf(keys)
-  return { kind: 'write', footprint: paths.length === 0 ? writing(['plain']) : { reads: [CHANGES_BY_ID], writes: paths } }
+  return { kind: 'write', footprint: paths.length === 0 ? writing(['plain']) : { ...writing(paths), follows: [CHANGES_BY_ID] } }
 }
 
 /** Replaces, cancels or retries a job. */
