@@ -10,11 +10,11 @@ interface Numbered {
   readonly id: number
 }
 
-/** A search in a range looks at this many keys at each end first. Any earlier item will do, and the latest is often at one end. */
-const END_KEYS = 8
+/** If a range has this many pending keys, a search goes back through the items instead, because it will soon meet one of them. */
+const MANY_KEYS = 32
 
 export class KeyIndex<Item extends Numbered> {
-  readonly #all: Item[] = []
+  readonly #all: (Numbered & { readonly spans: readonly Span[] })[] = []
   /** The items of each key, in call order. A range also counts as its first key, so that a range which begins before it finds it. */
   readonly #keys = new OrderedMap<Item[]>()
   /** The items of each range, in call order, by the range's name and by the keys that it covers. */
@@ -27,7 +27,7 @@ export class KeyIndex<Item extends Numbered> {
 
   /** Items must be added in call order. */
   add(item: Item, spans: readonly Span[]): void {
-    if (spans.length > 0) this.#all.push(item)
+    if (spans.length > 0) this.#all.push({ id: item.id, spans })
     for (const span of spans) {
       append(this.#keys, startOf(span), item)
       if (typeof span === 'string') continue
@@ -51,24 +51,34 @@ export class KeyIndex<Item extends Numbered> {
     return this.#keys.get(startOf(key))
   }
 
-  /** Returns an item before `item` that overlaps the spans, if possible a late one. `pick` chooses among the items of one key or range. */
+  /** Returns the latest item before `item` that overlaps the spans. `pick` chooses among the items of one key or range. */
   findBefore(item: Item, spans: readonly Span[], pick: typeof itemBefore<Item> = itemBefore): Item | undefined {
-    if (itemBefore(this.#all, item) === undefined) return undefined
+    const earlier = countBefore(this.#all, item.id)
+    if (earlier === 0) return undefined
     let last: Item | undefined
-    const visit = (items: readonly Item[] | undefined): void => {
+    const visit = (items: readonly Item[] | undefined): boolean => {
       const found = items && pick(items, item)
       if (found !== undefined && (last === undefined || found.id > last.id)) last = found
-    }
-    const scan = ({ from, to }: Range, isReverse: boolean, limit: number): void => {
-      for (const { value } of this.#keys.page(from, to, isReverse, limit)) visit(value)
+      return found !== undefined
     }
     for (const span of spans) {
       if (this.#ranges.size > 0) this.#covering.find(startOf(span)).forEach(visit)
       if (typeof span === 'string') visit(this.#keys.get(span))
-      else for (const isReverse of [false, true]) scan(span, isReverse, END_KEYS)
+      else this.#visitRange(span, earlier, visit)
     }
-    for (const span of spans) if (last === undefined && typeof span !== 'string') scan(span, false, Number.POSITIVE_INFINITY)
     return last
+  }
+
+  /** Visits the keys in a range that the first `count` items have. It may stop when `visit` returns true. */
+  #visitRange({ from, to }: Range, count: number, visit: (items: readonly Item[] | undefined) => boolean): void {
+    const page = this.#keys.page(from, to, false, MANY_KEYS)
+    if (page.length < MANY_KEYS) return page.forEach(({ value }) => visit(value))
+    for (let at = count - 1; at >= 0; at--) {
+      for (const span of this.#all[at]?.spans ?? []) {
+        const key = startOf(span)
+        if (from <= key && key < to && visit(this.#keys.get(key))) return
+      }
+    }
   }
 }
 
@@ -110,9 +120,9 @@ export const itemAfter = <Item extends Numbered>(items: readonly Item[], { id }:
   items.at(countBefore(items, id + 1))
 
 /** Returns false if the item is not among the items. */
-export function removeFrom<Item extends Numbered>(items: Item[], item: Item): boolean {
+export function removeFrom(items: Numbered[], item: Numbered): boolean {
   const at = countBefore(items, item.id)
-  if (items.at(at) !== item) return false
+  if (items.at(at)?.id !== item.id) return false
   if (at === 0) items.shift()
   else items.splice(at, 1)
   return true
