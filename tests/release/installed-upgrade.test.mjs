@@ -52,7 +52,7 @@ test(`a 0.2.0 cluster with ${KEYS} keys upgrades under writes with nothing lost`
     await restart(member, balsad)
     t.diagnostic(/.*converted the data file.*/.exec(await readFile(member.logFile, 'utf8'))[0])
   }
-  for (const member of cluster.members) await until(async () => (await version(member)) === 6, { what: 'cluster version 6' })
+  for (const member of cluster.members) await until(async () => (await version(member)) === 7, { what: 'cluster version 7' })
   await writes()
   await verify()
 

@@ -26,7 +26,7 @@ for (const name of UPGRADED_RELEASES) {
     await lead(a)
 
     for (const member of cluster.members) await restart(member, BALSAD)
-    for (const member of cluster.members) await until(async () => (await version(member)) === 6, { what: 'cluster version 6' })
+    for (const member of cluster.members) await until(async () => (await version(member)) === 7, { what: 'cluster version 7' })
     await writes()
     await verify()
   })
