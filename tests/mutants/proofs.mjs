@@ -45,6 +45,10 @@ export const CHECKS = {
     'living-member-stays': ['LH1', 'A twin replaces no member that is restarting, or that it or any other member reaches'],
     'lost-disk-heals': ['LH6', 'After the faults, new machines have the roles of the lost ones, and no acknowledged write is missing'],
     'one-dial-suffices': ['LA1', 'The cluster converges and takes writes if, of any two members, at least one can dial the other'],
+    'copy-takes-no-place': [
+      'LA3',
+      'A copy with another token that claims the address of its original exchanges no message with the cluster',
+    ],
     'copy-reaches-nobody': ['LA2', 'A member at a new address that is given no current peer exchanges no message with the cluster'],
     'history-kept': ['LS3', 'A disk that is full for a moment costs no history'],
     'space-suffices': ['LS5', 'Log and history never fill a disk for good, not even the smallest'],

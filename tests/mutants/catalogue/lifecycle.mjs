@@ -87,6 +87,18 @@ export const lifecycle = [
     swarm: ['addresses'],
   },
   {
+    key: 'LA3',
+    title: 'a copy with another token counts as the member whose address it claims, while that is down',
+    patches: [['raft/member/claimants', "if (responder === 'caller')", "if (responder !== 'other')"]],
+    swarm: ['addresses'],
+  },
+  {
+    key: 'LA4',
+    title: 'a connection that was opened on request outranks one to the configured address',
+    patches: [['host/net/peer-lane', 'if (!link.isDialed)', 'if (false)']],
+    tests: ['packages/host/src/net/reverse-dialer.test.ts'],
+  },
+  {
     key: 'LF1',
     title: 'a member does not inspect its files while it runs',
     patches: [['raft/member/watched-file', "return status.isAtPath ? null : 'removed or replaced';", 'return null;']],

@@ -1,5 +1,5 @@
 /** The peer network of a member on Node.js. */
-import type { BalsaError, Lane, Member, MemberId, TransportHandlers } from '@balsa/raft'
+import { type BalsaError, formatId, type Lane, type Member, type MemberId, type TransportHandlers } from '@balsa/raft'
 import {
   entryOf,
   type FormerAddresses,
@@ -11,7 +11,7 @@ import {
   type TransportParts,
 } from '@balsa/raft/internal'
 import { sameAddress } from '../net/same-address.js'
-import { TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
+import { randomId, TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
 import { aloneAfterMs } from './own-directory.js'
 import { emptyJson, type PeerAccess, PROBE_TIMEOUT_MS, probePeer, probesOn, viewJson } from './peer-probes.js'
 import type { Place } from './place.js'
@@ -49,6 +49,12 @@ function formerAddressPorts(plan: NetworkPlan, identity: TransportParts['identit
   return { ...plan, identity, given: plan.isAddressKnown ? given : null, listed, sameAddress, discovery }
 }
 
+/** Logs at error level, which an application without a logger gets as a process warning. */
+function logDuplicate({ logger }: NetworkPlan, peer: MemberId, remotes: readonly string[]): void {
+  const hint = "One of them runs on a copy of the member's directory. Stop the one that does not listen at the member's address."
+  logger.error({ peer: formatId(peer), hint }, `two processes connect as the same member, from ${remotes.join(' and from ')}`)
+}
+
 /** Dials no former address, and stays silent while a new cluster waits for all its members. */
 export class MemberTransport extends TcpTransport {
   readonly #plan: NetworkPlan
@@ -64,9 +70,10 @@ export class MemberTransport extends TcpTransport {
   constructor(plan: NetworkPlan, { peers, view, ...parts }: TransportParts) {
     const { access, place } = plan
     const { tokenId } = access
+    const processId = randomId(plan.random)
     // A waiting member counts as undecided, or a node that brings data would take the waiting majority for a second cluster.
     const port = access.port(() =>
-      this.#state === 'waiting' ? emptyJson(place.clusterId, false) : { ...viewJson(view(), this.#former?.entries), tokenId },
+      this.#state === 'waiting' ? emptyJson(place.clusterId, false) : { ...viewJson(view(), this.#former?.entries), tokenId, processId },
     )
     const [listen, ...more] = access.listeners
     const settings = plan.settings()
@@ -77,6 +84,9 @@ export class MemberTransport extends TcpTransport {
       ...parts,
       addressHints,
       tokenId,
+      processId,
+      probe: (address) => probePeer(port.getMembers(address, PROBE_TIMEOUT_MS)),
+      onDuplicate: (peer, remotes) => logDuplicate(plan, peer, remotes),
       memory: peers,
       listen,
       sockets: port.socketsFor(listen),

@@ -1,13 +1,15 @@
 /**
  * The probes with which a starting member queries its peers: `GET /members` on a peer port, or `GET /status` on a client port.
  *
- *   running    200 { clusterId, memberId, kind, established, yields, tokenId, members: [{ id, name, address, clientAddress, role, met }] }
+ *   running    200 { clusterId, memberId, kind, established, yields, members: [{ id, name, address, clientAddress, role, met }] }
  *   undecided  200 { clusterId, members: [], undecided: true }
  *   starting   503 { starting: true, hasData }
  *
  * IDs are hexadecimal. Only stores serve `/status`. `/status` and release 0.2.0 omit `kind`, `established` and `met`. Releases up to
  * 0.3.0 omit `yields`, and the fields of a 503. Releases up to 0.4.0 omit `memberId` on the peer port.
- * `tokenId` is a number. It is omitted by a member that states no cluster token, by `/status`, and by releases up to 0.5.0.
+ *
+ * Once its transport runs, a running or starting member adds the numbers `tokenId` and `processId` on the peer port. `tokenId` is omitted by
+ * a member that states no cluster token and by releases up to 0.5.0, and `processId` by releases up to 0.6.0.
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
@@ -53,8 +55,8 @@ type Fields = Readonly<Record<string, unknown>>
 
 function readStarting(body: string): PeerState {
   try {
-    const { hasData } = JSON.parse(body) as Fields
-    return typeof hasData === 'boolean' ? { type: 'starting', hasData } : { type: 'starting' }
+    const { hasData, ...rest } = JSON.parse(body) as Fields
+    return { type: 'starting', ...(typeof hasData === 'boolean' && { hasData }), ...readResponderIds(rest) }
   } catch {
     return { type: 'starting' }
   }
@@ -62,19 +64,23 @@ function readStarting(body: string): PeerState {
 
 function readState(body: string): PeerState {
   try {
-    const { clusterId: id, memberId, undecided, kind = 'store', established, yields, former, tokenId, members } = JSON.parse(body) as Fields
+    const { clusterId: id, memberId, undecided, kind = 'store', established, yields, former, members, ...rest } = JSON.parse(body) as Fields
     const clusterId = readId(id)
     if (undecided === true) return { type: 'undecided', clusterId }
     const listed = (members as readonly Fields[]).map(readMember)
     const view = { clusterId, kind: readString(kind), established: established !== false, members: listed }
     if (Array.isArray(former)) Object.assign(view, { former: former.map(readString) })
-    if (typeof tokenId === 'number') Object.assign(view, { tokenId })
     const responder = memberId === undefined ? {} : { memberId: asMemberId(readId(memberId)) }
-    return { type: 'running', ...view, ...responder, ...(yields === true ? { yields } : {}) }
+    return { type: 'running', ...view, ...responder, ...readResponderIds(rest), ...(yields === true ? { yields } : {}) }
   } catch {
     return { type: 'unreachable', reason: 'the response is not from a Balsa member' }
   }
 }
+
+const readResponderIds = ({ tokenId, processId }: Fields) => ({
+  ...(typeof tokenId === 'number' && { tokenId }),
+  ...(typeof processId === 'number' && { processId }),
+})
 
 const readMember = ({ id, name, address, role, met }: Fields): ListedMember => ({
   id: asMemberId(readId(id)),

@@ -32,6 +32,8 @@ const NOTHING = new Uint8Array(0)
 const MAX_UNREAD_BYTES = 64 * 1024
 
 export interface AcceptorHandlers {
+  /** Returns null unless the caller may be a copy of the member that it names. The promise then gives the refusal, if any. */
+  checkClaim(hello: PeerHello, remote: string): Promise<PeerRefusal | null> | null
   /** Returns why this peer is refused, or null. `isFor` tells whether the peer has authenticated as a given host. */
   refusalOf(hello: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null
   /** Whether this member replaces the member `id`, or is being replaced by it. Peers then dial both at one address. */
@@ -57,8 +59,9 @@ export class PeerAcceptor {
   #peer: MemberId | null = null
   #lane: Lane | null = null
   #version = 0
+  #reversedBy: MemberId | null = null
   #ended = false
-  /** True while the handshake waits for the ID of the peer's data directory (its incarnation) to be recorded on disk. */
+  /** True while the handshake waits for a probe, or for the ID of the peer's data directory (its incarnation) to be recorded on disk. */
   #verifying = false
   /** When the last unsolicited pong was sent. */
   #lastProgressPongMs = -Infinity
@@ -80,6 +83,11 @@ export class PeerAcceptor {
   /** The peer's member ID, or null until the handshake completes. */
   get peer(): MemberId | null {
     return this.#peer
+  }
+
+  /** The peer that has opened this connection on request, once a link has taken it over. Otherwise null. */
+  get reversedBy(): MemberId | null {
+    return this.#reversedBy
   }
 
   get lane(): Lane | null {
@@ -176,32 +184,45 @@ export class PeerAcceptor {
     const refusal = this.#refusalOf(hello)
     if (hello.clusterId !== this.#context.identity.clusterId) this.#context.onForeignHello?.(hello)
     if (refusal !== null) return this.#refuse(refusal, hello.memberId)
-    if (frame.isReverse === true) return this.#handOver(hello)
+    const isReverse = frame.isReverse === true
+    const checked = this.#handlers.checkClaim(hello, this.remote)
+    if (checked === null) return this.#admit(hello, isReverse)
+    this.#waitFor(checked, hello, 'probe the member', (found) =>
+      found === null ? this.#admit(hello, isReverse) : this.#refuse(found, hello.memberId),
+    )
+  }
+
+  #admit(hello: PeerHello, isReverse: boolean): void {
+    const refusal = this.#handlers.refusalOf(hello, (host) => this.#context.sockets.isFor(this.#socket, host))
+    if (refusal !== null) return this.#refuse(refusal, hello.memberId)
+    if (isReverse) return this.#handOver(hello)
     const known = this.#context.memory.meet(hello.memberId, hello.incarnation)
     if (typeof known === 'number') return this.#verifyIncarnation(hello, known)
-    // The ID of a new peer's data directory must be durable before anything relies on it, so stop reading until it is.
+    // The ID of a new peer's data directory must be durable before anything relies on it.
+    this.#waitFor(known, hello, 'record a new member', (incarnation) => this.#verifyIncarnation(hello, incarnation))
+  }
+
+  /** Stops reading until a step of the handshake has ended. If it fails, the peer is told to try again. */
+  #waitFor<T>(step: Promise<T>, { memberId }: PeerHello, action: string, onResult: (result: T) => void): void {
     this.#verifying = true
     this.#socket.pause()
     const resume = (next: () => void): void => {
       this.#verifying = false
       if (this.#ended) return
-      next()
       this.#socket.resume()
+      next()
       this.#receive(NOTHING)
     }
-    known.then(
-      (incarnation) => resume(() => this.#verifyIncarnation(hello, incarnation)),
-      (error: unknown) => {
-        const reason = messageOf(error)
-        resume(() =>
-          this.#refuse({ code: 'UNAVAILABLE', ours: `failed to record a new member (${reason})`, theirs: 'hello' }, hello.memberId),
-        )
-      },
+    step.then(
+      (result) => resume(() => onResult(result)),
+      (error: unknown) =>
+        resume(() => this.#refuse({ code: 'UNAVAILABLE', ours: `failed to ${action} (${messageOf(error)})`, theirs: 'hello' }, memberId)),
     )
   }
 
   /** The link that takes the connection verifies the peer's data directory in its own handshake. */
   #handOver(hello: PeerHello): void {
+    this.#reversedBy = hello.memberId
     this.#ended = true
     this.#timer?.cancel()
     this.#timer = null
@@ -240,7 +261,7 @@ export class PeerAcceptor {
       return refusal('IDENTITY_MISMATCH', `member id ${formatId(memberId)} itself`, `member ${formatId(hello.memberId)}`)
     if (hello.expectedPeer !== memberId)
       return refusal('IDENTITY_MISMATCH', `member id ${formatId(memberId)}`, `expected member ${formatId(hello.expectedPeer)}`)
-    return this.#handlers.refusalOf(hello, (host) => this.#context.sockets.isFor(this.#socket, host))
+    return null
   }
 
   #isForOtherSideOfReplacement({ expectedPeer, protocol }: PeerHello): boolean {

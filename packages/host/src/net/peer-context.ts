@@ -93,6 +93,7 @@ export interface PeerContext {
   readonly clientAddress: () => string
   /** A hash of the cluster token that this member states, if any. */
   readonly tokenId?: number | undefined
+  readonly processId?: number | undefined
   readonly clock: Clock
   readonly random: Random
   readonly crc32: Crc32

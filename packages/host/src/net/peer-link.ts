@@ -71,6 +71,11 @@ export interface LinkHandlers {
   onDialRequest(target: ConnectTarget, hello: PeerHello): void
 }
 
+interface LinkOwner extends LinkHandlers {
+  /** Whether the link dials even if it has nothing to send. */
+  isEager(): boolean
+}
+
 /** The outgoing link to one peer on one lane: a send queue, and at most one connection, which either side may have opened. */
 export class PeerLink {
   readonly #context: PeerContext
@@ -79,7 +84,7 @@ export class PeerLink {
   #addresses: readonly string[]
   #address: string
   readonly #lane: Lane
-  readonly #handlers: LinkHandlers
+  readonly #handlers: LinkOwner
   readonly #queue = new MessageQueue()
   #state: LinkState = 'idle'
   #socket: Socket | null = null
@@ -103,15 +108,14 @@ export class PeerLink {
   #pingInFlight = false
   #flushScheduled = false
 
-  constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, handlers: LinkHandlers) {
+  constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, handlers: LinkOwner) {
     this.#context = context
     this.#peer = peer
     this.#addresses = addresses
     this.#address = addresses[0] ?? ''
     this.#lane = lane
     this.#handlers = handlers
-    // Snapshots are rare, so their lane connects only when the first chunk is queued.
-    if (this.#eager) this.#dial()
+    if (this.#handlers.isEager()) this.#dial()
   }
 
   /** Keeps the open connection if it leads to one of these addresses, and otherwise dials again. */
@@ -134,8 +138,9 @@ export class PeerLink {
     return this.#state === 'connecting'
   }
 
-  get #eager(): boolean {
-    return this.#lane !== 'snapshot'
+  /** Whether this side has opened the current connection. */
+  get isDialed(): boolean {
+    return this.#target !== null
   }
 
   /** The cluster version of the open connection, or null. */
@@ -273,6 +278,7 @@ export class PeerLink {
       incarnation: this.#context.incarnation,
       peerAddress: this.#context.peerAddress(),
       tokenId: this.#context.tokenId,
+      processId: this.#context.processId,
     }
   }
 
@@ -407,7 +413,7 @@ export class PeerLink {
     this.#timer?.cancel()
     this.#timer = null
     this.#state = 'idle'
-    if (this.#eager || this.#queue.length > 0) this.#dial()
+    if (this.#handlers.isEager() || this.#queue.length > 0) this.#dial()
   }
 
   #release(): void {

@@ -1,5 +1,6 @@
 /** Tests pairs of members in which only the first can dial the second. */
 import { LANES } from '@balsa/raft'
+import { pickPort } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
 import { socketsAs } from '../tls/tls.test-support.js'
 import { pskPeerSockets } from './peer-psk.js'
@@ -61,6 +62,27 @@ describe('a member that cannot dial its peer', () => {
     await until(() => b.transport.peerVersion(one) === null, 'the end of the link')
     a.transport.setPeers([member(two, b.address)])
     await deliversInEveryLane(b, a, one)
+  })
+
+  it('moves every lane to a process that responds at the address, although that process never dials', async () => {
+    const port = await pickPort()
+    const { a: copy, b } = await pair({ stale: `127.0.0.1:${port}` })
+    await deliversInEveryLane(b, copy, one)
+    const original = await bench.start(one, {}, { listen: { port }, mayDial: () => false })
+    original.transport.setPeers([member(two, b.address)])
+    await deliversInEveryLane(b, original, one)
+    expect(b.states).toEqual(['1 up'])
+  })
+
+  it('keeps the connections that it has asked for while its dials fail', async () => {
+    const { a, b } = await pair()
+    await deliversInEveryLane(b, a, one)
+    const [{ dropped }, before] = [b.transport.statistics, failures(b).length]
+    await until(() => {
+      for (const lane of LANES) b.transport.send(one, lane, Uint8Array.of(9))
+      return failures(b).length >= before + 6
+    }, 'more dials')
+    expect(b.transport.statistics.dropped).toBe(dropped)
   })
 
   it('sends no request to a peer of an earlier cluster version', async () => {

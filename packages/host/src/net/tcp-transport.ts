@@ -17,8 +17,8 @@ import {
   type TransportHandlers,
   type VersionRange,
 } from '@balsa/raft'
-import { areOtherTokens } from '@balsa/raft/internal'
 import { formatAddress, type HostPort, parseAddress } from './address.js'
+import { type ClaimCheckOptions, ClaimChecks } from './claim-checks.js'
 import { OpenConnections } from './open-connections.js'
 import { PeerAcceptor } from './peer-acceptor.js'
 import {
@@ -29,11 +29,10 @@ import {
   type TransportEvent,
   type TransportStatistics,
 } from './peer-context.js'
-import { PeerLink } from './peer-link.js'
+import { PeerLane } from './peer-lane.js'
 import { type PeerSockets, PLAIN_SOCKETS } from './peer-sockets.js'
 import { Resolver } from './resolver.js'
 import { ReverseDialer } from './reverse-dialer.js'
-import { sameAddress } from './same-address.js'
 import { listenAt } from './sockets.js'
 import { onHandshakeFailure } from '../tls/tls-sockets.js'
 
@@ -42,7 +41,7 @@ interface Listener {
   readonly sockets: Pick<PeerSockets, 'createServer'>
 }
 
-export interface TcpTransportOptions {
+export interface TcpTransportOptions extends ClaimCheckOptions {
   readonly identity: Identity
   /** Where to listen. Default: any free port on 127.0.0.1. */
   readonly listen?: Partial<HostPort>
@@ -59,8 +58,8 @@ export interface TcpTransportOptions {
   readonly addressHints?: ReadonlyMap<MemberId, string | readonly string[]>
   /** Whether a member's configured address may be dialed before that member has advertised it. Default: yes. */
   readonly mayDial?: (peer: MemberId, address: string) => boolean
-  /** A hash of the cluster token that this member states. A peer that states another is refused, unless it is at its configured address. */
-  readonly tokenId?: number | undefined
+  /** A random id that this member states in every hello and in its responses to probes. Default: none. */
+  readonly processId?: number
   /** Whether this member replaces the member `id`, or is being replaced by it. Default: no. */
   readonly sharesPlaceWith?: (id: MemberId) => boolean
   readonly clock: Clock
@@ -93,7 +92,7 @@ interface Peer {
   wasRedialed: boolean
   /** The peer's newest incoming connection, while it is open. */
   lastAccepted: PeerAcceptor | null
-  readonly links: ReadonlyMap<Lane, PeerLink>
+  readonly lanes: ReadonlyMap<Lane, PeerLane>
 }
 
 /**
@@ -101,7 +100,9 @@ interface Peer {
  * No cluster adds this many in that time, so a higher number means a bug or an attack.
  */
 const MAX_UNLISTED_PEERS = 16
-const LARGEST_INCARNATION = 2 ** 48
+const LARGEST_ID = 2 ** 48
+
+export const randomId = (random: Random): number => 1 + Math.floor(random.next() * LARGEST_ID)
 
 /**
  * Carries messages between members over TCP. A member dials one connection per peer and lane for sending, and receives only on incoming
@@ -120,6 +121,7 @@ export class TcpTransport implements Transport {
   readonly #sockets = new Set<Socket>()
   readonly #connections: OpenConnections
   readonly #reverseDialer: ReverseDialer
+  readonly #claims: ClaimChecks
   /** The number of open connections per peer, in both directions. `onPeerState` fires when it reaches or leaves 0. */
   readonly #openByPeer = new Map<MemberId, number>()
   readonly #clientAddresses = new Map<MemberId, string>()
@@ -142,12 +144,13 @@ export class TcpTransport implements Transport {
     this.#sharesPlaceWith = options.sharesPlaceWith ?? (() => false)
     this.#context = {
       identity,
-      incarnation: options.incarnation ?? 1 + Math.floor(random.next() * LARGEST_INCARNATION),
+      incarnation: options.incarnation ?? randomId(random),
       memory: options.memory ?? new VolatilePeerMemory(),
       versions: PEER_PROTOCOL,
       peerAddress: options.peerAddress ?? (() => ''),
       clientAddress: options.clientAddress ?? (() => ''),
       tokenId: options.tokenId,
+      processId: options.processId,
       clock,
       random,
       crc32,
@@ -167,6 +170,7 @@ export class TcpTransport implements Transport {
       track: (socket) => this.#track(socket),
     }
     this.#connections = new OpenConnections(this.#context.limits)
+    this.#claims = new ClaimChecks(options)
     this.#reverseDialer = new ReverseDialer(this.#context, (socket) => this.#accept(socket))
   }
 
@@ -252,7 +256,7 @@ export class TcpTransport implements Transport {
       this.#peers.set(id, this.#createPeer(id, address, null))
     } else if (peer.address !== address) {
       peer.address = address
-      for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
+      for (const lane of peer.lanes.values()) lane.setAddresses(this.#addressesOf(peer))
     }
   }
 
@@ -268,19 +272,20 @@ export class TcpTransport implements Transport {
   #drop(peer: Peer): void {
     this.#peers.delete(peer.id)
     this.#clientAddresses.delete(peer.id)
-    for (const link of peer.links.values()) link.close()
+    this.#claims.forget(peer.id)
+    for (const lane of peer.lanes.values()) lane.close()
   }
 
   setVersions(range: VersionRange): void {
     this.#context.versions = range
     for (const connection of this.#accepted) if (connection.peer !== null && connection.version < range.min) connection.destroy()
-    for (const { links } of [...this.#peers.values()]) for (const link of links.values()) link.enforceVersion()
+    for (const { lanes } of [...this.#peers.values()]) for (const { link } of lanes.values()) link.enforceVersion()
   }
 
   /** Returns null without an outgoing control connection, because only outgoing ones are checked for liveness. */
   peerVersion(id: MemberId): number | null {
     const peer = this.#peers.get(id)
-    const agreed = peer?.links.get('control')?.version ?? null
+    const agreed = peer?.lanes.get('control')?.link.version ?? null
     if (peer === undefined || agreed === null) return null
     // Prefer the version in the peer's hello, because the agreed version is capped at this member's own maximum.
     const announced = peer.lastAccepted?.version ?? agreed
@@ -288,13 +293,13 @@ export class TcpTransport implements Transport {
   }
 
   send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
-    const link = this.#peers.get(to)?.links.get(lane)
+    const link = this.#peers.get(to)?.lanes.get(lane)?.link
     if (link === undefined) this.#statistics.dropped += 1
     else link.send(message, version)
   }
 
   flush(): void {
-    for (const { links } of this.#peers.values()) for (const link of links.values()) link.flush()
+    for (const { lanes } of this.#peers.values()) for (const { link } of lanes.values()) link.flush()
   }
 
   /** Resolves when no socket and no timer of this transport is left. */
@@ -306,7 +311,7 @@ export class TcpTransport implements Transport {
   async #close(): Promise<void> {
     this.#handlers = null
     this.#context.resolver.close()
-    for (const { links } of this.#peers.values()) for (const link of links.values()) link.close()
+    for (const { lanes } of this.#peers.values()) for (const lane of lanes.values()) lane.close()
     this.#peers.clear()
     for (const connection of this.#accepted) connection.destroy()
     const sockets = [...this.#sockets].map((socket) => {
@@ -321,8 +326,8 @@ export class TcpTransport implements Transport {
 
   #createPeer(id: MemberId, address: string | null, claimed: string | null): Peer {
     const addresses = this.#addressesOf({ id, address, claimed })
-    const link = (lane: Lane) =>
-      new PeerLink(this.#context, id, addresses, lane, {
+    const create = (lane: Lane) =>
+      new PeerLane(this.#context, id, addresses, lane, {
         onUp: (up) => this.#count(id, up),
         requestDial: () => this.#requestDial(id, lane),
         onDialRequest: (target, hello) => this.#reverseDialer.dial(target, hello),
@@ -334,7 +339,7 @@ export class TcpTransport implements Transport {
       replacedAt: null,
       wasRedialed: false,
       lastAccepted: null,
-      links: new Map(LANES.map((lane) => [lane, link(lane)])),
+      lanes: new Map(LANES.map((lane) => [lane, create(lane)])),
     }
   }
 
@@ -343,10 +348,10 @@ export class TcpTransport implements Transport {
   }
 
   #onReversed(connection: PeerAcceptor, socket: Socket, { memberId, lane }: PeerHello): void {
-    const link = this.#peers.get(memberId)?.links.get(lane)
-    if (link === undefined) return connection.destroy()
+    const outgoing = this.#peers.get(memberId)?.lanes.get(lane)
+    if (outgoing === undefined) return connection.destroy()
     this.#connections.isMember(connection.remote)
-    link.adopt(socket)
+    outgoing.adopt(socket)
   }
 
   #track(socket: Socket): void {
@@ -370,6 +375,7 @@ export class TcpTransport implements Transport {
   #accept(socket: Socket): void {
     if (socket.destroyed) return
     const connection: PeerAcceptor = new PeerAcceptor(this.#context, socket, {
+      checkClaim: (hello, remote) => this.#checkClaim(hello, remote),
       refusalOf: (hello, isFor) => this.#refusalOf(hello, isFor),
       sharesPlaceWith: this.#sharesPlaceWith,
       onReversed: (reversed, ...rest) => this.#onReversed(reversed, ...rest),
@@ -383,12 +389,14 @@ export class TcpTransport implements Transport {
     this.#accepted.add(connection)
   }
 
-  #refusalOf({ memberId, peerAddress, tokenId }: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null {
+  #checkClaim(hello: PeerHello, remote: string): Promise<PeerRefusal | null> | null {
+    const configured = this.#peers.get(hello.memberId)?.address ?? null
+    return this.#claims.check(hello, remote, this.#dialable(hello.memberId, configured))
+  }
+
+  #refusalOf({ memberId, peerAddress }: PeerHello, isFor: (host: string) => boolean): PeerRefusal | null {
     const theirs = `member ${formatId(memberId)}`
     const known = this.#peers.get(memberId)
-    // A member at its configured address is known by its id and data directory, so the members of a cluster can change their token.
-    if (areOtherTokens(this.#context.tokenId, tokenId) && !sameAddress(known?.address ?? '', peerAddress))
-      return { code: 'CLUSTER_MISMATCH', ours: 'one cluster token', theirs: `another, as ${theirs} at ${peerAddress}` }
     if (this.#removed.has(memberId)) return { code: 'MEMBER_REMOVED', ours: 'removed this member from the cluster', theirs }
     if (known === undefined && peerAddress === '')
       return { code: 'UNAVAILABLE', ours: 'no such member, and no address to answer to', theirs }
@@ -419,7 +427,7 @@ export class TcpTransport implements Transport {
     const peer = this.#peers.get(id)
     if (peer === undefined || peer.address !== null) return
     const calls = [...this.#accepted].some((connection) => connection.peer === id)
-    if (calls || [...peer.links.values()].some((link) => link.connecting)) return
+    if (calls || [...peer.lanes.values()].some(({ link }) => link.connecting)) return
     this.#drop(peer)
     if (!peer.wasRedialed) this.#peers.set(id, { ...this.#createPeer(id, null, peer.claimed), wasRedialed: true })
   }
@@ -443,19 +451,23 @@ export class TcpTransport implements Transport {
     if (claimed === peer.address) peer.replacedAt = null
     if (claimed === null || claimed === peer.claimed) return
     peer.claimed = claimed
-    for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
+    for (const lane of peer.lanes.values()) lane.setAddresses(this.#addressesOf(peer))
   }
 
-  #onAccepted(connection: PeerAcceptor, { memberId: peer, lane, clientAddress, peerAddress }: PeerHello): void {
+  #onAccepted(connection: PeerAcceptor, hello: PeerHello): void {
+    const { memberId: peer, lane, clientAddress, peerAddress } = hello
     this.#connections.isMember(connection.remote)
     this.#clientAddresses.set(peer, clientAddress)
     this.#dialAdvertised(peer, peerAddress)
     const known = this.#peers.get(peer)
     if (known !== undefined) known.lastAccepted = connection
-    // Close the peer's older connection in this lane. The peer has abandoned it, although this side may not have noticed yet.
-    for (const other of this.#accepted) if (other !== connection && other.peer === peer && other.lane === lane) other.destroy()
+    const isNewProcess = this.#claims.admit(hello, connection.remote)
+    // Close the peer's older connection in this lane. The peer has abandoned it, although this side may not have noticed yet. Only one
+    // process speaks for a member, so a new one also ends the other connections of its predecessor.
+    for (const other of this.#accepted)
+      if (other !== connection && (other.peer ?? other.reversedBy) === peer && (isNewProcess || other.lane === lane)) other.destroy()
     this.#count(peer, true)
-    for (const link of this.#peers.get(peer)?.links.values() ?? []) link.wake()
+    for (const outgoing of this.#peers.get(peer)?.lanes.values() ?? []) outgoing.wake()
   }
 
   #count(peer: MemberId, up: boolean): void {

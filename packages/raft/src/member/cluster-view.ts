@@ -10,7 +10,15 @@ export interface ListedMember extends Member {
   readonly met?: boolean | undefined
 }
 
-export interface ClusterView {
+/** What the responder also says in its hellos. */
+interface ResponderIds {
+  /** A hash of the cluster token that the responder states. Omitted if it states none, and by releases up to 0.5.0. */
+  readonly tokenId?: number | undefined
+  /** The random id of the responder's process. Releases up to 0.6.0 omit this field. */
+  readonly processId?: number | undefined
+}
+
+export interface ClusterView extends ResponderIds {
   readonly clusterId: number
   /** The responder. Releases up to 0.4.0 omit this field. */
   readonly memberId?: MemberId
@@ -23,8 +31,6 @@ export interface ClusterView {
   readonly yields?: boolean
   /** The entries (see `entryOf`) that the responder does not dial, because its cluster may be a copy. Omitted if there are none. */
   readonly former?: readonly string[] | undefined
-  /** A hash of the cluster token that the responder states. Omitted if it states none, and by releases up to 0.5.0. */
-  readonly tokenId?: number | undefined
 }
 
 /** Whether both sides state a cluster token, and not the same one. */
@@ -39,7 +45,7 @@ export type PeerState =
   /**
    * The responder is opening a directory (`hasData` true), waiting to join (false) or being repaired. Releases up to 0.3.0 omit `hasData`.
    */
-  | { readonly type: 'starting'; readonly hasData?: boolean }
+  | ({ readonly type: 'starting'; readonly hasData?: boolean } & ResponderIds)
   /** The responder's directory is empty, and it would bootstrap this cluster. */
   | { readonly type: 'undecided'; readonly clusterId: number }
   | ({ readonly type: 'running' } & ClusterView)

@@ -3,7 +3,7 @@
  * in its log and its list, except former ones, and the address that a caller advertises.
  */
 import { commonVersion, type Member, type Transport } from '@balsa/raft'
-import { entryOf, type FormerAddressPorts, formerAddresses, mayRequestDial } from '@balsa/raft/internal'
+import { Claimants, entryOf, type FormerAddressPorts, formerAddresses, mayRequestDial, type PeerState } from '@balsa/raft/internal'
 import type { SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 
@@ -13,7 +13,12 @@ interface AddressBook {
   former: ReadonlySet<string> | null
 }
 
+/** The cluster token of a member that `tokens` does not list. */
+const USUAL_TOKEN = 1
+
 export class Dialing {
+  /** The members whose processes state an unusual cluster token. */
+  readonly tokens = new Map<number, number>()
   readonly #world: World
   readonly #books = new Map<number, AddressBook>()
 
@@ -42,13 +47,28 @@ export class Dialing {
 
   /** Whether `from` has a connection on which it can send to `to`. */
   connects(from: number, to: number): boolean {
+    if (!this.#accepts(to, from)) return false
     if (this.#dials(from, to)) return true
-    if (!this.#dials(to, from)) return false
+    if (!this.#dials(to, from) || !this.#accepts(from, to)) return false
     if (this.#mayDial(from, to)) return true
     const [ours, theirs] = [from, to].map((id) => this.#world.network.transportOf(id)?.versions)
     const isRequested = ours !== undefined && theirs !== undefined && mayRequestDial(commonVersion(ours, theirs) ?? 0)
     if (isRequested) this.#world.coverage.hit('message on a connection that the receiver opened')
     return isRequested
+  }
+
+  /** Applies the production rule to a hello. A member has one process at a time here, so earlier callers do not matter. */
+  #accepts(acceptor: number, caller: number): boolean {
+    const { id, flags } = this.#world.member(caller)
+    const claim = { clusterId: flags.clusterId, memberId: id, tokenId: this.tokens.get(caller) ?? USUAL_TOKEN }
+    const claimants = new Claimants(this.tokens.get(acceptor) ?? USUAL_TOKEN, () => undefined)
+    if (!claimants.isInDoubt(claim)) return true
+    const found: PeerState = this.#dials(acceptor, caller)
+      ? { type: 'running', ...claim, kind: '', established: true, members: [] }
+      : { type: 'unreachable', reason: 'no response' }
+    const isAccepted = claimants.judge(claim, flags.address, found) === 'member'
+    this.#world.coverage.hit(isAccepted ? 'other token accepted at its address' : 'other token refused')
+    return isAccepted
   }
 
   /** A probe is a dial too, so both fail together. */

@@ -4,6 +4,7 @@
  *
  *  - `one-dial-suffices`: the cluster converges and accepts writes if, of any two members, at least one can dial the other.
  *  - `copy-reaches-nobody`: a member at a new address that is given no current peer exchanges no message with the cluster.
+ *  - `copy-takes-no-place`: neither does a copy with another token that claims the address of its original, while that is down.
  */
 import { type Member, SeededRandom } from '@balsa/raft'
 import { invariantsOf } from '../invariants/index.js'
@@ -23,11 +24,13 @@ const WRITE_EVERY_MS = 500
 const HEAL_MS = 60_000
 /** Long enough for a copy to ask for votes several times. */
 const COPY_MS = 3000
+const OTHER_TOKEN = 2
 
 export class AddressRun {
   readonly world: World
   readonly counts = { ok: 0, fail: 0, unknown: 0 }
   readonly #random: SeededRandom
+  readonly #dialing: Dialing
   #moves = 0
 
   constructor(plan: Plan, settle: Settle | undefined) {
@@ -37,7 +40,8 @@ export class AddressRun {
       discovery: { waitForAllMs: 0, aloneAfterMs: 0 },
       observers: invariantsOf(UNBOUNDED).all,
     })
-    this.world.network.dialing = new Dialing(this.world)
+    this.#dialing = new Dialing(this.world)
+    this.world.network.dialing = this.#dialing
   }
 
   async play(): Promise<void> {
@@ -53,6 +57,7 @@ export class AddressRun {
       else await this.#runCopy(member)
       await this.#checkHealed()
     }
+    await this.#runWithOtherToken(this.#random.pick(world.members))
   }
 
   /** A member that moves can dial all others, which is how they learn its address. Their DNS caches may stay stale. */
@@ -72,18 +77,36 @@ export class AddressRun {
 
   /** Runs the member's directory at another address, with a list for staging or with none, and then at its own again. */
   async #runCopy(member: SimMember): Promise<void> {
-    const { world } = this
     const { address, members } = member.flags
     const staging = members.map((listed) => ({ ...listed, address: `staging${listed.id}` }))
     const listed = this.#random.bool() ? staging : staging.filter(({ id }) => id === member.id)
-    world.network.onTransit = ({ from, to }) => {
-      if (from === member.id || to === member.id) world.fail(new Violation('copy-reaches-nobody', `m${from} sends to m${to}`))
-    }
     this.#restart(member, `staging${member.id}`, listed)
+    await this.#checkKeptAway(member, 'copy-reaches-nobody')
+    this.#restart(member, address, members)
+  }
+
+  /** Runs the member's directory with its own flags and another token: first on a machine that is not at its address, and then there. */
+  async #runWithOtherToken(member: SimMember): Promise<void> {
+    const { world } = this
+    const { address, members } = member.flags
+    for (const { unprobed } of world.members) unprobed.add(member.id)
+    member.unprobed.clear()
+    this.#dialing.tokens.set(member.id, OTHER_TOKEN)
+    this.#restart(member, address, members)
+    await this.#checkKeptAway(member, 'copy-takes-no-place')
+    for (const { unprobed } of world.members) unprobed.delete(member.id)
+    this.#restart(member, address, members)
+    await this.#checkHealed()
+  }
+
+  async #checkKeptAway({ id }: SimMember, check: string): Promise<void> {
+    const { world } = this
+    world.network.onTransit = ({ from, to }) => {
+      if (from === id || to === id) world.fail(new Violation(check, `m${from} sends to m${to}`))
+    }
     await world.run(world.nowMs + COPY_MS)
     world.network.onTransit = null
     world.coverage.hit('copy kept away')
-    this.#restart(member, address, members)
   }
 
   #restart(member: SimMember, address: string, members: readonly Member[]): void {

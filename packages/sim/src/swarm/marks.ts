@@ -37,6 +37,8 @@ const STATES: readonly string[] = [
   'twin kept waiting',
   'replacement abandoned',
   'copy kept away',
+  'other token refused',
+  'other token accepted at its address',
   'message on a connection that the receiver opened',
   'two clusters before contact',
   'growing node stays stopped',

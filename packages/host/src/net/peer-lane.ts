@@ -1,0 +1,86 @@
+import type { Socket } from 'node:net'
+import type { Lane, MemberId } from '@balsa/raft'
+import type { PeerContext } from './peer-context.js'
+import { type LinkHandlers, PeerLink } from './peer-link.js'
+
+/**
+ * Chooses the link that carries one lane's messages to a peer. A connection that the peer has opened on request may come from a copy of
+ * that peer. So while it is in use, a second link keeps dialing the peer's address, and takes over as soon as the peer responds there.
+ */
+export class PeerLane {
+  readonly #context: PeerContext
+  readonly #peer: MemberId
+  readonly #lane: Lane
+  readonly #handlers: LinkHandlers
+  #addresses: readonly string[]
+  #dialing: PeerLink
+  /** The link whose connection the peer has opened, while that is open. */
+  #requested: PeerLink | null = null
+
+  constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, handlers: LinkHandlers) {
+    this.#context = context
+    this.#peer = peer
+    this.#addresses = addresses
+    this.#lane = lane
+    this.#handlers = handlers
+    this.#dialing = this.#createLink()
+  }
+
+  /** The link on which to send. */
+  get link(): Pick<PeerLink, 'connecting' | 'enforceVersion' | 'flush' | 'send' | 'version'> {
+    return this.#requested ?? this.#dialing
+  }
+
+  setAddresses(addresses: readonly string[]): void {
+    this.#addresses = addresses
+    this.#dialing.setAddresses(addresses)
+  }
+
+  wake(): void {
+    this.#dialing.wake()
+  }
+
+  /** Takes a connection that the peer has opened on request, or closes it if the lane has one. */
+  adopt(socket: Socket): void {
+    if (this.#requested === null) this.#dialing.adopt(socket)
+    else socket.destroy()
+  }
+
+  close(): void {
+    this.#dialing.close()
+    this.#requested?.close()
+  }
+
+  #createLink(): PeerLink {
+    // Snapshots are rare, so their lane connects only when the first chunk is queued.
+    const isEager = (): boolean => this.#lane !== 'snapshot' || this.#requested !== null
+    const link: PeerLink = new PeerLink(this.#context, this.#peer, this.#addresses, this.#lane, {
+      ...this.#handlers,
+      isEager,
+      onUp: (up) => (up ? this.#onOpen(link) : this.#onEnd(link)),
+      requestDial: () => {
+        if (this.#requested === null) this.#handlers.requestDial()
+      },
+    })
+    return link
+  }
+
+  #onOpen(link: PeerLink): void {
+    if (!link.isDialed) {
+      this.#requested = link
+      this.#dialing = this.#createLink()
+    }
+    // Report the new connection first, so that the peer does not count as down in between.
+    this.#handlers.onUp(true)
+    if (link.isDialed) this.#requested?.close()
+  }
+
+  #onEnd(link: PeerLink): void {
+    if (link === this.#requested) {
+      this.#requested = null
+      link.close()
+      this.#dialing.wake()
+    }
+    this.#handlers.onUp(false)
+  }
+}
