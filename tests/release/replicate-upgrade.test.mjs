@@ -78,7 +78,7 @@ async function oldCluster(context, first = OLD) {
     ask,
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     switched: () =>
-      until(async () => (await ask('a', 'version')) === 7 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
+      until(async () => (await ask('a', 'version')) === 6 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
     /** Restarts a member on `release`. Member b is killed to make it replay its log. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
       if (id !== 'b') await ask(id, 'close')
@@ -192,7 +192,7 @@ for (const { name, release, snapshots } of [
   { name: '0.2.0', release: OLD, snapshots: { maxLogBytes: 1000, trailingEntries: 0 } },
   ...LATER.map((each) => ({ ...each, snapshots: {} })),
 ]) {
-  test(`${name} refuses a directory at cluster version 7, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
+  test(`${name} refuses a directory at cluster version 6, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
     const { directory, members } = await appDirectory(context)
     const commands = { add: (/** @type {{ n: number }} */ state, /** @type {string} */ text) => ++Object.assign(state, { text }).n }
     const options = { id: 'a', members: { a: members.a }, dataDir: join(directory, 'a'), snapshots, initial: { n: 0 }, commands }

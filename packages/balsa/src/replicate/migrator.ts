@@ -19,6 +19,10 @@ import { nextSchema, requiredWith, schemaFor } from './schema.js'
 import { applyChanges } from './state/changes.js'
 import type { Draft } from './state/draft.js'
 
+/** The rules for which the schema raises the cluster version, newest first. */
+const SCHEMA_RULES = ['fieldHistory', 'recordedInitial', 'guardedCommands'] as const
+export const LATEST_SCHEMA_VERSION: number = RULE_VERSIONS[SCHEMA_RULES[0]]
+
 export interface Step {
   readonly records: readonly BatchRecord[]
   /** Call it once the step has taken effect. */
@@ -118,9 +122,7 @@ export class Migrator {
   get #nextClusterVersion(): number | undefined {
     const context = this.#context
     const { clusterVersion } = context.machine()
-    const rule = (['fieldHistory', 'recordedInitial', 'guardedCommands'] as const).find(
-      (each) => !hasRule(clusterVersion, each) && context.allMembersHave(each),
-    )
+    const rule = SCHEMA_RULES.find((each) => !hasRule(clusterVersion, each) && context.allMembersHave(each))
     return rule && RULE_VERSIONS[rule]
   }
 

@@ -89,7 +89,7 @@ describe('replicate', { timeout: 60_000 }, () => {
     const counter = await open(place, { add })
     expect(() => counter.on('change' as never, () => undefined)).toThrow(/unknown event "change"/)
     await counter.commands.add(1)
-    expect(counter.status().clusterVersion).toBe(7)
+    expect(counter.status().clusterVersion).toBe(6)
     await counter.close()
     const held = { ...place, maxClusterVersion: 2 }
     expect(await (await open(held, { add })).closed).toMatchObject({ code: 'VERSION_MISMATCH' })

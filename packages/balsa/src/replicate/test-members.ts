@@ -8,6 +8,7 @@ import type { CommandMachine } from './command-machine.js'
 import { describeUnfit, migrationFor } from './field-guard.js'
 import { typeOf } from './fields.js'
 import { type Assembly, assemble, commandCalls, type Instance } from './instance.js'
+import { LATEST_SCHEMA_VERSION } from './migrator.js'
 import { watchCommands } from './legacy/determinism.js'
 import type { InstanceReplica } from './member-context.js'
 import { DEFINITION_OPTIONS, type Program, readProgram } from './program.js'
@@ -95,7 +96,8 @@ class TestMembers {
   /** Replaces the state as the first release's commands would, once the state has recorded that release's fields. */
   async load(cluster: AnyCluster): Promise<void> {
     if (this.#saved === undefined) return
-    const isRecorded = (id: number): boolean => this.instances.get(id)?.machine.clusterVersion === this.#first.maxClusterVersion
+    const version = Math.min(this.#first.maxClusterVersion, LATEST_SCHEMA_VERSION)
+    const isRecorded = (id: number): boolean => this.instances.get(id)?.machine.clusterVersion === version
     await cluster.until(() => cluster.members.every(isRecorded))
     await cluster.call({}, 'OUTCOME_UNKNOWN', async ({ id }, call) => this.instances.get(id)?.call(LOAD, [], call))
   }
