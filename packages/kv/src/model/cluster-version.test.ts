@@ -48,8 +48,8 @@ it('stores the cluster version in the tables and in snapshots, but writes no rec
 })
 
 it.each([
-  ['machine', 8],
-  ['cluster', 7],
+  ['machine', 9],
+  ['cluster', 8],
 ])('reports a %s record in a newer format as NEWER_VERSION, even if the counters are unreadable', (key, format) => {
   const backend = new MemoryBackend({ persistent: true })
   backend.write(1, (batch) => {

@@ -36,7 +36,7 @@ describe('cluster versions', () => {
     expect(() => follower.replica.setMinClusterVersion(2)).toThrow(/at most version 1/)
   })
 
-  it.each([0, 1.5, 7])('refuses maxClusterVersion %d', async (maxClusterVersion) => {
+  it.each([0, 1.5, 8])('refuses maxClusterVersion %d', async (maxClusterVersion) => {
     await expect(TestReplicas.open(1, { maxClusterVersion })).rejects.toMatchObject({ code: 'CONFIG' })
   })
 })
