@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from './connect.js'
 import { readyCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
@@ -23,6 +23,25 @@ it('a key expires while its store is closed', async () => {
   } finally {
     await second.close()
   }
+})
+
+it('a key expires during an outage that follows a correction of the clock', async () => {
+  const dataDir = await temporaryDirectory()
+  const realNow = Date.now
+  const clock = vi.spyOn(Date, 'now')
+  onTestFinished(() => clock.mockRestore())
+  onTestFinished(() => rm(dataDir, { recursive: true }))
+  const openAhead = (hours: number) => {
+    clock.mockImplementation(() => realNow() + hours * 3_600_000)
+    return openStore({ dataDir, deadlineMs })
+  }
+  for (const hours of [8, 0]) {
+    await using store = await openAhead(hours)
+    await store.put('code', '1234', { ttlMs: 600_000 })
+    await store.put('session', '1', { ttlMs: 7 * 3_600_000 })
+  }
+  await using later = await openAhead(6)
+  expect([await later.get('code'), (await later.get('session'))?.text()]).toEqual([null, '1'])
 })
 
 it('locks exclude each other across the native protocol and the etcd API', async () => {

@@ -119,7 +119,7 @@ export class NaiveStore {
     if (this.epoch?.term !== term) return
     const isFirst = this.#keyClock?.epoch !== this.epoch.number
     const before = this.#keyClock?.downtimeMs ?? 0
-    this.#keyClock = withReading(this.#keyClock, this.epoch.number, wallMs, this.timeMs)
+    this.#keyClock = withReading(this.#keyClock, this.epoch.number, wallMs, this.timeMs, this.clusterVersion)
     if (!isFirst) return
     const downMs = this.#keyClock.downtimeMs - before
     this.leases = this.leases.map((lease) =>

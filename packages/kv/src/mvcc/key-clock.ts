@@ -6,6 +6,7 @@
  * leader's monotonic clock was running, so no time is missing.
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { readSigned, writeSigned } from '../model/txn-codec.js'
 
 export interface KeyClock {
@@ -23,11 +24,25 @@ export const MAX_CLOCK_SKEW_MS = 5000
 /** Caps the downtime, so that deadlines stay safe integers whatever the clocks report. */
 const MAX_DOWNTIME_MS = 2 ** 50
 
-/** Returns the clock after a wall-clock reading `wallMs`, which was taken at cluster time `timeMs`. */
-export function withReading(clock: KeyClock | undefined, epoch: number, wallMs: number, timeMs: number): KeyClock {
+/** A longer jump may be the end of a clock that had lost its date, as after a boot in 1970. */
+const LONGEST_OUTAGE_MS = 365 * 86_400_000
+
+const mayBeOutage = (jumpMs: number): boolean => jumpMs >= -MAX_CLOCK_SKEW_MS && jumpMs <= LONGEST_OUTAGE_MS
+
+/**
+ * Whether the wall clock has returned to its previous offset, given how far it is ahead of each. Nothing tells such a return from an outage
+ * of the same length, and in doubt a key must expire. So the previous offset counts only where the current one explains nothing.
+ */
+function isReturn(sinceCurrentMs: number, sincePreviousMs: number, version: number): boolean {
+  if (!hasRule(version, 'downtimeInDoubt')) return Math.abs(sincePreviousMs) < Math.abs(sinceCurrentMs)
+  return !mayBeOutage(sinceCurrentMs) && mayBeOutage(sincePreviousMs)
+}
+
+/** Returns the clock after a wall-clock reading `wallMs`, which was taken at cluster time `timeMs` and cluster version `version`. */
+export function withReading(clock: KeyClock | undefined, epoch: number, wallMs: number, timeMs: number, version: number): KeyClock {
   const offsetMs = wallMs - timeMs - (clock?.downtimeMs ?? 0)
   if (clock === undefined) return { epoch, downtimeMs: 0, offsetMs, previousOffsetMs: offsetMs }
-  const hasReturned = Math.abs(offsetMs - clock.previousOffsetMs) < Math.abs(offsetMs - clock.offsetMs)
+  const hasReturned = isReturn(offsetMs - clock.offsetMs, offsetMs - clock.previousOffsetMs, version)
   const [nearMs, farMs] = hasReturned ? [clock.previousOffsetMs, clock.offsetMs] : [clock.offsetMs, clock.previousOffsetMs]
   const aheadMs = offsetMs - nearMs
   if (epoch === clock.epoch || aheadMs < -MAX_CLOCK_SKEW_MS) {

@@ -283,7 +283,7 @@ export class StoreWrites {
     const { cluster } = this.#counters
     const epoch = cluster.epochs.at(-1)
     if (!hasRule(cluster.version, 'keyExpiry') || epoch?.term !== term) return false
-    this.#counters.cluster = { ...cluster, keyClock: withReading(cluster.keyClock, epoch.number, wallMs, timeMs) }
+    this.#counters.cluster = { ...cluster, keyClock: withReading(cluster.keyClock, epoch.number, wallMs, timeMs, cluster.version) }
     writeCluster(this.#batch, this.#counters.cluster)
     return !isKeyClockSet(cluster)
   }

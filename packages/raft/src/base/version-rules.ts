@@ -93,6 +93,8 @@ export const RULE_VERSIONS = {
   processIds: 7,
   /** A transaction can ask to be refused unless an earlier transaction of its session has succeeded. */
   dependentTransactions: 7,
+  /** A jump of the wall clock that an outage can explain counts as downtime, even if the clock had that offset before. */
+  downtimeInDoubt: 7,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
