@@ -8,6 +8,7 @@ let croner: typeof Croner | undefined
 const parsed = new Map<string, (afterMs: number) => number>()
 const MAX_PARSED = 1000
 const MAX_RESULTS = 4
+const PATTERN_OPTIONS = { fixedTimeRule: 'no-wildcard' } as const
 
 function parse(pattern: string, timeZone: string): (afterMs: number) => number {
   // Reject a pattern with a colon, which croner would parse as a date.
@@ -17,7 +18,7 @@ function parse(pattern: string, timeZone: string): (afterMs: number) => number {
   // croner sets no timer, because it is given no callback.
   const cron = new croner.Cron(pattern, {
     ...(timeZone === 'UTC' ? { utcOffset: 0 } : { timezone: timeZone }),
-    fixedTimeRule: 'no-wildcard',
+    ...PATTERN_OPTIONS,
   })
   const results: (readonly [afterMs: number, nextMs: number])[] = []
   return (afterMs) => {
@@ -35,6 +36,10 @@ const calendar: Calendar = {
     if (parsed.size >= MAX_PARSED) parsed.clear()
     parsed.set(key, next)
     return next
+  },
+  followsClock(pattern) {
+    croner ??= loadCroner() as typeof Croner
+    return !new croner.CronPattern(pattern, undefined, PATTERN_OPTIONS).isFixedTime
   },
   date: (timeMs) => new Date(timeMs),
 }

@@ -216,6 +216,8 @@ export interface Queue<T> {
 export interface Calendar {
   /** Returns a function that gives the first tick after a Unix time, or Infinity if none. Throws for a bad pattern or time zone. */
   parse(pattern: string, timeZone: string): (afterMs: number) => number
+  /** Whether a valid pattern repeats its ticks when the clock is set back, because it names no fixed time of day. Default: no. */
+  followsClock?(pattern: string): boolean
   /** Converts a Unix time in ms to a Date. */
   date(timeMs: number): Date
 }
