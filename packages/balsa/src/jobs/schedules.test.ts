@@ -108,6 +108,60 @@ describe('a wrong clock', () => {
   })
 })
 
+describe('a clock that is corrected', () => {
+  const HOUR = 3_600_000
+
+  it.each([
+    [1, 2, 0],
+    [1, 8, 4],
+    [1, 30, 4],
+    [3, 8, 4],
+  ])('a pattern with a step goes on (%i instances, %i hours ahead from second %i)', async (count, hours, fromSecond) => {
+    const { ticks, start, passTo } = schedule(new Deployment(undefined, 1))
+    const instances = Array.from({ length: count }, () => start())
+    await passTo(fromSecond)
+    for (const instance of instances) instance.clockStepMs = hours * HOUR
+    await passTo(25)
+    expect(ticks.splice(0).at(-1)).toBe(3600 * hours + 20)
+    for (const instance of instances) instance.clockStepMs = 0
+    await passTo(65)
+    expect(ticks).toEqual([40, 50, 60])
+  })
+
+  it('a pattern with a step goes on after a restart with the right time', async () => {
+    const { ticks, start, passTo } = schedule(new Deployment(undefined, 1))
+    const wrong = start(undefined, 8 * HOUR)
+    await passTo(12)
+    wrong.kill()
+    start()
+    await passTo(35)
+    expect(ticks).toEqual([8 * 3600 + 10, 20, 30])
+  })
+
+  it.each([
+    ['a fixed time of day', '10 3 0 * * *', 180, [190], [expect.stringMatching(/tick: this instance's clock is \d+ s behind/)]],
+    ['a correction of 30 s', '40 * * * * *', 30, [40, 100, 160], []],
+  ])('no tick repeats with %s', async (_, pattern, aheadSeconds, expected, warnings) => {
+    const site = new Deployment(undefined, 1)
+    const { ticks, start, passTo } = schedule(site)
+    const instance = start(pattern, 1000 * aheadSeconds)
+    await passTo(12)
+    instance.clockStepMs = -1000 * aheadSeconds
+    await passTo(200)
+    expect([ticks, site.warnings]).toEqual([expected, warnings])
+  })
+
+  it('one clock of three that is set back repeats no tick, and warns once', async () => {
+    const site = new Deployment(undefined, 1)
+    const { ticks, start, passTo } = schedule(site)
+    const [slow] = [start(), start(), start()]
+    await passTo(15)
+    slow.clockStepMs = -HOUR
+    await passTo(55)
+    expect([ticks, site.warnings]).toEqual([[10, 20, 30, 40, 50], [expect.stringContaining('behind')]])
+  })
+})
+
 describe('a change of daylight saving time in New York', () => {
   const run = async (start: string, pattern: string, minutes: number, restartAt = Infinity): Promise<string[]> => {
     const site = new Deployment(start, 1)

@@ -19,6 +19,8 @@ export interface AppInstanceOptions {
 export class AppInstance implements EventOwner {
   alive = true
   paused = false
+  /** How far the wall clock has been set since the start. */
+  clockStepMs = 0
   readonly store: Client
   readonly #world: World
   readonly #clock: Clock
@@ -32,7 +34,7 @@ export class AppInstance implements EventOwner {
     this.#world = world
     this.#clock = {
       now: () => own.now(),
-      wallMs: () => wallStartMs + world.nowMs,
+      wallMs: () => wallStartMs + this.clockStepMs + world.nowMs,
       setTimer: (delayMs, callback) => own.setTimer(delayMs, callback),
       defer: (callback) => own.defer(callback),
     }

@@ -41,6 +41,7 @@ const DRAIN_MS = 180_000
 
 /** A calendar whose cron patterns are periods in ms, because the simulator has no dates. */
 const CALENDAR: Calendar = {
+  followsClock: () => true,
   parse: (pattern) => (afterMs) => (Math.floor(afterMs / Number(pattern)) + 1) * Number(pattern),
   date: (timeMs) => ({ getTime: () => timeMs }) as Date,
 }

@@ -10,7 +10,17 @@ import { newJob, type WorkSettings } from './options.js'
 import { Presence } from './presence.js'
 import { Reporter } from './reporter.js'
 import { TickRound } from './tick-round.js'
-import { type Instance, LATE_MS, MEMORY_MS, nextStep, type Reading, type TickInput, type TickStep } from './ticks.js'
+import {
+  checkTicks,
+  clockBehindMs,
+  type Instance,
+  LATE_MS,
+  MEMORY_MS,
+  nextStep,
+  type Reading,
+  type TickInput,
+  type TickStep,
+} from './ticks.js'
 import type { Calendar, Job, Tick } from './types.js'
 import type { QueueWorker } from './worker.js'
 
@@ -20,6 +30,11 @@ export interface Rule extends Pick<TickInput, 'missed'> {
 }
 
 type WriteStep = Extract<TickStep, { readonly type: 'publish' | 'advance' }>
+
+interface ParsedPattern {
+  readonly next: (afterMs: number) => number
+  readonly followsClock: boolean
+}
 
 interface Session {
   /** The schedule's keys at `revision`, by path. */
@@ -89,9 +104,10 @@ export class Schedule {
   readonly #path: string
   readonly #reporter: Reporter
   readonly #presence: Presence
-  readonly #patterns = new Map<string, (afterMs: number) => number>()
+  readonly #patterns = new Map<string, ParsedPattern>()
   /** The id of the last job that this instance has claimed while enqueuing it. */
   #reservedJob = ''
+  #isClockBehind = false
 
   constructor(environment: JobEnvironment, worker: QueueWorker, calendar: Calendar, rule: Rule, settings: WorkSettings) {
     const { ttlMs } = settings
@@ -201,13 +217,26 @@ export class Schedule {
     const input = { ...found, sharedMs: round?.agreedMs ?? null }
     const step = nextStep(input)
     const wakeIn = (delayMs: number): void => void (session.timer = environment.wakeIn(delayMs, session.wake))
-    if (step.type === 'sleep') return wakeIn(step.untilMs - input.wallMs)
+    if (step.type === 'sleep') {
+      wakeIn(step.untilMs - input.wallMs)
+      return this.#checkClock(input)
+    }
     let delayMs: number
     if (step.type === 'advance') delayMs = this.#enqueueDelayMs(round, step.state, input, nowMs)
     else if (step.type === 'publish') delayMs = leavesVote(session, input) ? LATE_MS : 0
     else delayMs = this.#pollDelayMs(session, input, nowMs, aloneMs)
     if (delayMs > 0) return wakeIn(delayMs)
     this.#act(session, step, input).catch((error: unknown) => session.signal.aborted || this.#presence.restart(error))
+  }
+
+  /** Reports once that the schedule waits for a clock that was set back, or that this instance's clock is slow. */
+  #checkClock(input: TickInput): void {
+    const behindMs = clockBehindMs(input)
+    const isNew = behindMs > 0 && !this.#isClockBehind
+    this.#isClockBehind = behindMs > 0
+    if (!isNew) return
+    const message = `this instance's clock is ${Math.round(behindMs / 1000)} s behind the schedule's last tick, so ticks may pause for that long`
+    this.#reporter.storeError(invalid(`${message}: a clock is wrong, or has been corrected`))
   }
 
   /** Shares the agreed time with the round, and returns how long to leave the tick to the instance that it is assigned to. */
@@ -258,6 +287,7 @@ export class Schedule {
   async #write(session: Session, step: WriteStep, input: TickInput, mayReserve = true): Promise<number> {
     const layout = this.#layout
     const before = session.revision
+    if (step.type === 'advance') checkTicks(input.state, step)
     const isObsolete = (): boolean => session.signal.aborted || (session.keys.get('schedule')?.modRevision ?? 0) !== input.stateRevision
     let reserved: Operation | null = null
     const sent: Promise<BatchResult> = this.#environment.writes.send({
@@ -321,15 +351,20 @@ export class Schedule {
       self,
       wallMs: this.#environment.wallMs(),
       missed: this.#rule.missed,
-      next: (rule, afterMs) => this.#patternOf(rule)?.(afterMs) ?? Infinity,
+      next: (rule, afterMs) => this.#patternOf(rule)?.next(afterMs) ?? Infinity,
+      followsClock: (rule) => this.#patternOf(rule)?.followsClock === true,
     }
   }
 
-  /** Returns the cached next-tick function. Returns null if this instance cannot parse another instance's pattern or time zone. */
-  #patternOf({ pattern, timeZone }: Pick<Rule, 'pattern' | 'timeZone'>): ((afterMs: number) => number) | null {
+  /** Returns the cached pattern. Returns null if this instance cannot parse another instance's pattern or time zone. */
+  #patternOf({ pattern, timeZone }: Pick<Rule, 'pattern' | 'timeZone'>): ParsedPattern | null {
     const key = `${timeZone} ${pattern}`
     try {
-      if (!this.#patterns.has(key)) this.#patterns.set(key, this.#calendar.parse(pattern, timeZone))
+      if (!this.#patterns.has(key))
+        this.#patterns.set(key, {
+          next: this.#calendar.parse(pattern, timeZone),
+          followsClock: this.#calendar.followsClock?.(pattern) === true,
+        })
     } catch {
       return null
     }

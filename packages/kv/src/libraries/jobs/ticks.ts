@@ -4,6 +4,7 @@
  *
  * A dead instance keeps its key until its lease ends. So the store's clock votes for instances that stay silent (see `confirmedMs`).
  */
+import { invariant } from '@balsa/raft'
 import type { ScheduleState } from './layout.js'
 import type { CronOptions } from './types.js'
 
@@ -32,6 +33,8 @@ export interface TickInput {
   readonly missed: NonNullable<CronOptions['missed']>
   /** Returns the first tick after a time. */
   next(rule: Pick<Reading, 'pattern' | 'timeZone'>, afterMs: number): number
+  /** Whether a pattern repeats its ticks when the clock is set back. */
+  followsClock(rule: Pick<Reading, 'pattern' | 'timeZone'>): boolean
 }
 
 export type TickStep =
@@ -49,6 +52,8 @@ export const LATE_MS = 60_000
 const MAX_TICKS_AT_ONCE = 8
 const TOLERANCE_MS = 1000
 const AGREEMENT_MS = 5000
+/** A schedule waits in silence for a clock that was set back by up to this much, so that skew between instances repeats no tick. */
+const SET_BACK_MS = 60_000
 
 /** The latest time that a majority of `count` clocks has reached. */
 const agreedMs = (instances: readonly Instance[], count: number): number =>
@@ -95,14 +100,39 @@ function clocksOf(input: TickInput): Clocks {
   return { instances, reachedMs: Math.max(agreedMs(instances, instances.length), input.sharedMs ?? -Infinity) }
 }
 
-function doubtOf({ state, stateRevision }: TickInput, { instances }: Clocks): Doubt | null {
+function doubtOf(input: TickInput, { instances }: Clocks): Doubt | null {
+  const { state, stateRevision, wallMs } = input
   const newest = instances.reduce((a, b) => (a.createRevision > b.createRevision ? a : b))
   const isChanged = state === null || state.pattern !== newest.pattern || state.timeZone !== newest.timeZone
-  // A fast clock may have moved the schedule into the future, and then it must be rewound. A rewind repeats ticks, so once a tick has been
-  // enqueued, rewind only if the schedule is more than a day ahead.
-  const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
-  const isAhead = instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
+  const aheadMs = state === null ? -Infinity : state.fromMs - maxLeadMs(input, state, newest)
+  const isAhead = wallMs < aheadMs || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
   return isChanged || isAhead ? { newest, isChanged, aheadMs, freshRevision: Math.max(newest.createRevision, stateRevision) } : null
+}
+
+/**
+ * How far a fast clock may have moved the schedule into the future before it is rewound. A rewind repeats ticks, which a pattern with a fixed
+ * time of day must not do unless it would otherwise stall for over a day.
+ */
+function maxLeadMs(input: TickInput, { lastMs }: ScheduleState, newest: Instance): number {
+  if (lastMs === null) return TOLERANCE_MS
+  return input.followsClock(newest) ? SET_BACK_MS : DAY_MS
+}
+
+/** How far this instance's clock is behind ticks that have been enqueued, or 0 if that is too little to report. */
+export function clockBehindMs({ state, wallMs }: TickInput): number {
+  const behindMs = state === null || state.lastMs === null ? 0 : state.fromMs - wallMs
+  return behindMs > SET_BACK_MS ? behindMs : 0
+}
+
+/** Throws INVARIANT unless a step's ticks increase, and neither the stored state nor the new one lets them be enqueued again. */
+export function checkTicks(stored: ScheduleState | null, { state, ticks }: Extract<TickStep, { readonly type: 'advance' }>): void {
+  let previousMs = stored?.fromMs ?? Infinity
+  for (const tickMs of ticks) {
+    invariant(tickMs > previousMs, 'the ticks of a schedule increase')
+    invariant(tickMs <= state.fromMs, 'a schedule records each tick that it enqueues')
+    previousMs = tickMs
+  }
+  invariant(state.nextMs === null || state.nextMs > state.fromMs, 'the next tick of a schedule has not been enqueued')
 }
 
 /** Whether the other instances need this one's current time. */
