@@ -155,8 +155,9 @@ export class PeerCalls {
     const { core, guards } = this.#parts
     if (to === core.leaderId && core.term !== this.#interruptedTerm) return null
     const message = `cannot call "${method}" on ${this.#describe(to)}: it may no longer be the leader`
+    const leaderId = to === core.leaderId ? undefined : (core.leaderId ?? undefined)
     // Callers retry NOT_LEADER until an attempt reports their deadline.
-    return guards.refusal(options) ?? new BalsaError('NOT_LEADER', message, { leaderId: core.leaderId ?? undefined })
+    return guards.refusal(options) ?? new BalsaError('NOT_LEADER', message, { leaderId })
   }
 
   /** Assumes no version: over a transport that reports none, the peer may run an earlier release, which would drop the call. */
