@@ -62,6 +62,14 @@ it('refuses to relay to a leader that has reconnected, until a heartbeat shows t
   expect(leader.machine.revision).toBe(2)
 })
 
+it('does not name the leader that it doubts in that refusal', async () => {
+  const { cluster, handlers, leader, follower, peers } = await setUp()
+  for (const up of [false, true]) handlers[follower.replica.id]?.onPeerState?.(leader.replica.id, up)
+  const refusal = await cluster.run(peers.write(leader.replica.id, PUT, cluster.deadline)).catch((error: unknown) => error)
+  expect(refusal).toMatchObject({ code: 'NOT_LEADER' })
+  expect(refusal).not.toHaveProperty('leaderId', leader.replica.id)
+})
+
 it('relays again after an append, because a busy leader sends no heartbeats', async () => {
   const { cluster, handlers, leader, follower, peers } = await setUp()
   cluster.network.addFilter(({ message }) => MESSAGE_TYPES[message[0] ?? 0] !== 'heartbeat')
