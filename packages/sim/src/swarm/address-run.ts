@@ -81,7 +81,7 @@ export class AddressRun {
     const staging = members.map((listed) => ({ ...listed, address: `staging${listed.id}` }))
     const listed = this.#random.bool() ? staging : staging.filter(({ id }) => id === member.id)
     this.#restart(member, `staging${member.id}`, listed)
-    await this.#checkKeptAway(member, 'copy-reaches-nobody')
+    await this.#checkKeptAway(member, (message) => new Violation('copy-reaches-nobody', message))
     this.#restart(member, address, members)
   }
 
@@ -93,16 +93,16 @@ export class AddressRun {
     member.unprobed.clear()
     this.#dialing.tokens.set(member.id, OTHER_TOKEN)
     this.#restart(member, address, members)
-    await this.#checkKeptAway(member, 'copy-takes-no-place')
+    await this.#checkKeptAway(member, (message) => new Violation('copy-takes-no-place', message))
     for (const { unprobed } of world.members) unprobed.delete(member.id)
     this.#restart(member, address, members)
     await this.#checkHealed()
   }
 
-  async #checkKeptAway({ id }: SimMember, check: string): Promise<void> {
+  async #checkKeptAway({ id }: SimMember, violationOf: (message: string) => Violation): Promise<void> {
     const { world } = this
     world.network.onTransit = ({ from, to }) => {
-      if (from === id || to === id) world.fail(new Violation(check, `m${from} sends to m${to}`))
+      if (from === id || to === id) world.fail(violationOf(`m${from} sends to m${to}`))
     }
     await world.run(world.nowMs + COPY_MS)
     world.network.onTransit = null
