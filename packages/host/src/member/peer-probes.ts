@@ -8,8 +8,8 @@
  * IDs are hexadecimal. Only stores serve `/status`. `/status` and release 0.2.0 omit `kind`, `established` and `met`. Releases up to
  * 0.3.0 omit `yields`, and the fields of a 503. Releases up to 0.4.0 omit `memberId` on the peer port.
  *
- * Once its transport runs, a running or starting member adds the numbers `tokenId` and `processId` on the peer port. `tokenId` is omitted by
- * a member that states no cluster token and by releases up to 0.5.0, and `processId` by releases up to 0.6.0.
+ * Once its transport runs, a running or starting member adds the numbers `tokenId` and `processId` on the peer port. `tokenId` is omitted
+ * by a member that states no cluster token and by releases up to 0.5.0, and `processId` by releases up to 0.6.0.
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'

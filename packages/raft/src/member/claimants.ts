@@ -2,8 +2,8 @@
  * Decides which process is a member, if a copy of its directory runs too. A copy has the member's id and directory id, and may state its
  * address, so a hello proves nothing. The member is the process that responds at its configured address.
  *
- * That address may lead nowhere, as while a DNS record is stale. So it is probed only for a caller that is in doubt: one that states another
- * cluster token, or that calls again after another process has taken its place.
+ * That address may lead nowhere, as while a DNS record is stale. So it is probed only for a caller that is in doubt: one that states
+ * another cluster token, or that calls again after another process has taken its place.
  */
 import type { PeerHello } from '../wire/handshake.js'
 import { areOtherTokens, type PeerState } from './cluster-view.js'

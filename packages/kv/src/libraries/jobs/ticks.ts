@@ -110,8 +110,8 @@ function doubtOf(input: TickInput, { instances }: Clocks): Doubt | null {
 }
 
 /**
- * How far a fast clock may have moved the schedule into the future before it is rewound. A rewind repeats ticks, which a pattern with a fixed
- * time of day must not do unless it would otherwise stall for over a day.
+ * How far a fast clock may have moved the schedule into the future before it is rewound. A rewind repeats ticks, which a pattern with a
+ * fixed time of day must not do unless it would otherwise stall for over a day.
  */
 function maxLeadMs(input: TickInput, { lastMs }: ScheduleState, newest: Instance): number {
   if (lastMs === null) return TOLERANCE_MS
