@@ -27,7 +27,7 @@ import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
 import { buildHash, Ledger } from '../tests/mutants/ledger.mjs'
-import { SeedRunner } from '../tests/mutants/processes.mjs'
+import { isTimeout, SeedRunner } from '../tests/mutants/processes.mjs'
 import { Progress } from '../tests/mutants/progress.mjs'
 import { checkProvedBy } from '../tests/mutants/proofs.mjs'
 import { Control, hunt } from '../tests/mutants/runner.mjs'
@@ -142,6 +142,8 @@ function conclude(fresh, ledger, failures) {
   const found = fresh.filter(({ caught }) => caught === 'swarm' || caught === 'test').length
   const planted = fresh.filter(({ caught }) => caught !== 'unplantable').length
   console.log(`\nbuild ${ledger.build}: ${found} of ${planted} found${survivors.length === 0 ? '' : `; survivors: ${survivors.join(' ')}`}`)
+  const timeouts = fresh.filter(isTimeout).map(({ key }) => key)
+  if (timeouts.length > 0) console.log(`found only by a timeout, which a busy machine can cause too: ${timeouts.join(' ')}`)
   for (const failure of failures) console.log(`not counted, because the clean build fails too: ${failure}`)
   if (survivors.length > 0) process.exitCode = 1
   if (values.quick || values['no-table']) return

@@ -63,6 +63,13 @@ describe('the mutants', () => {
     expect(table).toMatch(/^\| A2 .* not run on this build/m)
   })
 
+  it('the table lists timeouts apart', () => {
+    const result = { key: 'A1', caught: 'swarm', by: 'never-ends', message: '', runs: 1, profile: 'default', seed: 1 } as const
+    const table = document(new Map([['A1', result]]))
+    expect(table).toContain('The simulator caught 0 and tests caught 0. Only a timeout caught 1.')
+    expect(table).toMatch(/## Caught only by a timeout\n\n.*\n.*\n\| A1 /)
+  })
+
   it('every mutant without a patch gives a reason', () => {
     expect(catalogue.filter(({ patches, reason }) => patches.length === 0 && reason === undefined)).toEqual([])
     expect(FIRST.filter((entry) => !catalogue.some((mutant) => entryOf(mutant) === entry && mutant.patches.length > 0))).toEqual([])

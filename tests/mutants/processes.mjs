@@ -22,6 +22,14 @@ const TESTS_LIMIT_MS = 600_000
 /** V8 flags for workers. A larger young generation saves copying. Inlining is off, because a few seeds do not repay its compile time. */
 const NODE_FLAGS = ['--max-old-space-size=1500', '--max-semi-space-size=64', '--min-semi-space-size=32', '--no-turbo-inlining']
 
+/** Vitest's report has only an error's stack. For a test's time limit, that begins with a placeholder instead of the message. */
+const TIMEOUT_MESSAGE = /^Error: (STACK_TRACE_ERROR|(Test |Hook )?timed out)/
+const TIMED_OUT = ' (timed out)'
+const NO_REPORT = ': does not end or does not load'
+
+/** Whether only a time limit caught a mutant, which a busy machine can cause too. @param {{ by: string }} result */
+export const isTimeout = ({ by }) => by === 'never-ends' || by.endsWith(TIMED_OUT) || by.endsWith(NO_REPORT)
+
 /** Returns a process's CPU time, or null if the system does not report it. @param {number | undefined} pid */
 function computedMs(pid) {
   try {
@@ -133,10 +141,12 @@ function nameOfFailure(report, files) {
     const { testResults } = JSON.parse(readFileSync(report, 'utf8'))
     for (const { name, assertionResults } of testResults) {
       const failed = assertionResults.find((/** @type {{ status: string }} */ test) => test.status === 'failed')
-      if (failed !== undefined) return `${String(name).replace(root, '')}: ${failed.fullName}`
+      if (failed === undefined) continue
+      const suffix = TIMEOUT_MESSAGE.test(failed.failureMessages[0] ?? '') ? TIMED_OUT : ''
+      return `${String(name).replace(root, '')}: ${failed.fullName}${suffix}`
     }
   } catch {
     // Vitest wrote no report: it hung, or the mutant broke the loading of a file.
   }
-  return `${files[0]}: does not end or does not load`
+  return `${files[0]}${NO_REPORT}`
 }

@@ -1,6 +1,7 @@
 // @ts-check
 /** Renders this build's mutant results as Markdown. */
 import { catalogue } from './catalogue.mjs'
+import { isTimeout } from './processes.mjs'
 
 /** @typedef {import('./runner.mjs').Result} Result */
 /** @typedef {import('./catalogue.mjs').Mutant} Mutant */
@@ -53,15 +54,18 @@ function exceptions(title, mutants, why) {
 /** @param {ReadonlyMap<string, Result>} results */
 export function document(results) {
   const patched = catalogue.filter(({ patches }) => patches.length > 0)
-  const found = patched.filter(({ key }) => (results.get(key)?.caught ?? 'survivor') !== 'survivor')
+  const caught = patched.filter(({ key }) => (results.get(key)?.caught ?? 'survivor') !== 'survivor')
+  const timeouts = caught.filter(({ key }) => isTimeout(results.get(key) ?? { by: '' }))
+  const found = caught.filter((mutant) => !timeouts.includes(mutant))
   const simulated = found.filter(({ key }) => results.get(key)?.caught === 'swarm').length
   const missed = patched.filter(({ key }) => results.get(key)?.caught === 'survivor')
   const untried = patched.filter(({ key }) => !results.has(key))
   const impossible = catalogue.filter((mutant) => !patched.includes(mutant))
   return [
-    `Of ${patched.length} mutants, ${patched.length - untried.length} ran on this build. The simulator caught ${simulated} and tests caught ${found.length - simulated}.`,
+    `Of ${patched.length} mutants, ${patched.length - untried.length} ran on this build. The simulator caught ${simulated} and tests caught ${found.length - simulated}. Only a timeout caught ${timeouts.length}.`,
     '',
     ...Object.entries(SECTIONS).flatMap(([letter, title]) => section(letter, title, found, results)),
+    ...exceptions('Caught only by a timeout', timeouts, ({ key }) => results.get(key)?.by ?? ''),
     ...exceptions('Not caught', missed, ({ key, notes }) => notes ?? `survived ${results.get(key)?.runs ?? 0} runs`),
     ...exceptions('No result', untried, () => 'not run on this build'),
     ...exceptions('Bugs that this design rules out', impossible, ({ reason = '' }) => reason),
