@@ -21,5 +21,6 @@ export { bindContext, boundLogger, inSingleContext, outsideContext } from '../ru
 export { tablesPath } from '../storage/engine-files.js'
 export { bindOptions, guardMethods, openGuarded } from '../runtime/context-boundary.js'
 export { OtherTokenError, pskClientConnect } from '../net/peer-psk.js'
+export { observeRejection } from '../net/socket-failure.js'
 export type { Connect } from '../net/sockets.js'
 export { DEFAULT_CLUSTER_TOKEN, tokenIdOf } from '../net/cluster-token.js'

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { BalsaError, type Clock, type Connection, type ConnectionHandlers, type Dialer, type Timer } from '@balsa/raft'
 import { formatAddress, type HostPort, parseAddress } from './address.js'
 import { Resolver } from './resolver.js'
-import { socketFailure } from './socket-failure.js'
+import { observeRejection, socketFailure } from './socket-failure.js'
 import { type Connect, connectPlain } from './sockets.js'
 
 export interface TcpDialerOptions {
@@ -130,9 +130,12 @@ class TcpConnection implements Connection {
       isReached = true
       timeout?.cancel()
     })
+    const isRejected = observeRejection(socket)
+    let hasData = false
     let reason = 'closed by the other side'
     socket.on('error', (error) => (reason = socketFailure(error)))
     socket.on('data', (data: Uint8Array) => {
+      hasData = true
       if (!this.closed) this.#handlers.onData(data)
     })
     socket.on('close', () => {
@@ -140,7 +143,7 @@ class TcpConnection implements Connection {
       if (!isReached && !this.closed && otherwise !== null) return otherwise()
       this.#timer?.cancel()
       this.closed = true
-      this.#report(reason)
+      this.#report(reason, !hasData && isRejected())
     })
   }
 
@@ -163,10 +166,10 @@ class TcpConnection implements Connection {
   }
 
   /** Reports the close once. It is deferred, so that `onClose` never runs inside a call on this connection. */
-  #report(reason: string): void {
+  #report(reason: string, isRejected = false): void {
     if (this.#reported) return
     this.#reported = true
-    this.#clock.defer(() => this.#handlers.onClose(reason))
+    this.#clock.defer(() => this.#handlers.onClose(reason, isRejected))
   }
 
   #flush(): void {

@@ -12,8 +12,11 @@ export interface Connection {
 export interface ConnectionHandlers {
   onOpen(): void
   onData(bytes: Uint8Array): void
-  /** Called exactly once, also when the connection never opened. */
-  onClose(reason: string): void
+  /**
+   * Called exactly once, also when the connection never opened. `isRejected` means that the TLS handshake failed, or that the server closed
+   * right after it, which is how it rejects a client certificate.
+   */
+  onClose(reason: string, isRejected?: boolean): void
 }
 
 export interface Dialer {
