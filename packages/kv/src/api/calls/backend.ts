@@ -83,6 +83,8 @@ export interface StoreBackend {
   readonly checksOrder?: boolean
   /** True if the gets of one event-loop iteration should be sent as one `gets` query. The receiver owns the values of its response. */
   readonly batchesGets?: boolean
+  /** The most watches that the application may have open. Default: no limit. */
+  readonly maxWatches?: number
   /** Starts one attempt. At most one handler is called, once, and never synchronously. */
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
   /** Starts one attempt of a watch, which may deliver `credit` bytes of events. Handlers are never called synchronously. */

@@ -4,6 +4,7 @@ import type { CallEnvironment } from './call.js'
 import { checkCall } from './call-options.js'
 import { positive, toWatchRequest } from './selection.js'
 import { WatchCall } from './watch-call.js'
+import { isForLibrary, tooManyWatches } from './watch-limit.js'
 import { WatchStarts, type WatchStartsEnvironment } from './watch-starts.js'
 
 /** A watch reconnects after this long without a message. A healthy member reports progress several times in this period. */
@@ -14,6 +15,7 @@ export class StoreWatches {
   readonly #environment: CallEnvironment
   readonly #starts: WatchStarts
   readonly #open = new Set<WatchCall>()
+  readonly #ofApplication = new Set<WatchCall>()
 
   constructor(environment: CallEnvironment & WatchStartsEnvironment) {
     this.#environment = environment
@@ -26,6 +28,8 @@ export class StoreWatches {
     const { clock, backend, attemptTimeoutMs } = this.#environment
     const silenceMs = Number.isFinite(attemptTimeoutMs) ? WATCH_SILENCE_MS : Number.POSITIVE_INFINITY
     const request = toWatchRequest(selection, options)
+    const isLimited = backend.maxWatches !== undefined && !isForLibrary(options)
+    if (isLimited && this.#ofApplication.size >= backend.maxWatches) throw tooManyWatches(backend.maxWatches)
     const call = new WatchCall({ clock, backend, silenceMs }, request, {
       progress: options.progress ?? false,
       signal: options.signal,
@@ -35,11 +39,13 @@ export class StoreWatches {
       },
       onEnd: (_, error) => {
         this.#open.delete(call)
+        this.#ofApplication.delete(call)
         this.#starts.release(call)
         onSettled?.(error ?? new BalsaError('STOPPED', 'the store is closed'))
       },
     })
     this.#open.add(call)
+    if (isLimited) this.#ofApplication.add(call)
     if (request.startRevision === 0) this.#starts.hold(call)
     call.begin()
     return call

@@ -2,6 +2,7 @@ import { BalsaError, messageOf, type Timer } from '@balsa/raft'
 import { MAX_LEASE_TTL_MS } from '../../model/limits.js'
 import { invalid } from '../../api/calls/selection.js'
 import type { Condition, KeyValue, Operation } from '../../api/store-types.js'
+import { forLibrary } from '../../api/calls/watch-limit.js'
 import type { BatchResult } from './batcher.js'
 import { type JobEnvironment, storeOf } from './environment.js'
 import { hashOf, type Layout, linePrefix, recordOf, type ScheduleState, succeeded, type TickData, when } from './layout.js'
@@ -190,7 +191,7 @@ export class Schedule {
     }
     try {
       this.#step(session)
-      for await (const event of store.watch(layout.under('schedule'), { fromRevision: page.revision + 1, signal })) {
+      for await (const event of store.watch(layout.under('schedule'), forLibrary({ fromRevision: page.revision + 1, signal }))) {
         if (event.type === 'progress') continue
         if (event.type === 'put') keys.set(layout.pathOf(event.key), event.entry)
         else keys.delete(layout.pathOf(event.key))
