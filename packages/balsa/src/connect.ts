@@ -5,7 +5,7 @@ import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
-import { SecretAccess } from './secret-access.js'
+import { processWarning, SecretAccess } from './secret-access.js'
 
 /** Options of {@link connect} for client ports. */
 export interface ConnectOptions {
@@ -81,17 +81,23 @@ export function connect(options: ConnectOptions & { readonly protocol: 'etcd' })
 export function connect(options: ConnectOptions & { readonly protocol?: 'balsa' }): Promise<Client>
 export function connect(options: ConnectOptions): Promise<Client | EtcdStore>
 export function connect(options: AnyOptions): Promise<Client | EtcdStore> {
-  return outsideContext(() => openClient(options))
+  return outsideContext(async () => {
+    // A failure to connect is an error, and needs no warning as well.
+    let isConnected = false
+    const client = await openClient(options, (message) => isConnected && processWarning(message))
+    isConnected = true
+    return client
+  })
 }
 
-async function openClient(options: AnyOptions): Promise<Client | EtcdStore> {
+async function openClient(options: AnyOptions, warn: (message: string) => void): Promise<Client | EtcdStore> {
   checkOptions('connect', options, OPTIONS)
   const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS } = options
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
   if ((options.members ?? options.secret ?? options.previousSecret ?? options.clusterToken) !== undefined) {
     const access = readAccess(options)
     requireNetwork('connect to a cluster')
-    const client = Client.open({ ...access.clientOptions, deadlineMs })
+    const client = Client.open({ ...access.clientOptions, deadlineMs, warn })
     return whenReachable(client, access, () => client.status(call))
   }
   if (tls !== undefined) checkOptions('tls', tls, TLS)
@@ -104,7 +110,7 @@ async function openClient(options: AnyOptions): Promise<Client | EtcdStore> {
   requireNetwork('connect to a cluster')
   const credentials = new ClientCredentials(tls, tlsFiles)
   const clock = new NodeClock()
-  const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs, jobs: NODE_JOB_PORTS }
+  const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs, jobs: NODE_JOB_PORTS, warn }
   switch (protocol) {
     case 'balsa': {
       if (secure > 0 && secure < endpoints.length) throw new BalsaError('INVALID', 'cannot mix https:// and plain endpoints')

@@ -2,7 +2,7 @@ import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Strea
 import { connect as connectTcp, type LookupFunction } from 'node:net'
 import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '@balsa/client'
 import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
-import { type Connect, acceptSameNameCas } from '@balsa/host/internal'
+import { type Connect, acceptSameNameCas, observeRejection } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
 import { rotatingLookup } from './rotating-lookup.js'
 
@@ -57,10 +57,12 @@ class NodeSession implements Http2Session {
     })
     acceptSameNameCas(this.#session.socket, tls)
     this.#session.on('error', (error: Error) => this.#failed(error))
+    const isRejected = plain ? null : observeRejection(this.#session.socket)
+    let isOpen = false
     const closed = (): void => {
       if (this.#isClosed) return
       this.#isClosed = true
-      handlers.onClose(this.#failure ?? `the connection to ${url.host} was closed`)
+      handlers.onClose(this.#failure ?? `the connection to ${url.host} was closed`, !isOpen && isRejected?.())
     }
     this.#session.once('connect', () => {
       // Node.js emits `connect` even for a session that was destroyed while connecting. Using it would throw an uncaught exception.
@@ -76,6 +78,7 @@ class NodeSession implements Http2Session {
     // Wait for the server's first frame. A server that rejects the client certificate closes the connection after the handshake instead,
     // and any request sent by then would have an unknown outcome.
     this.#session.once('remoteSettings', () => {
+      isOpen = true
       if (!this.#session.destroyed) handlers.onOpen()
     })
     this.#session.on('goaway', (code: number, lastStreamId: number) => {
@@ -84,6 +87,10 @@ class NodeSession implements Http2Session {
       handlers.onGoAway()
     })
     this.#session.once('close', closed)
+  }
+
+  get maxStreams(): number | undefined {
+    return this.#session.remoteSettings?.maxConcurrentStreams
   }
 
   /** Keeps only the first error. Later ones are its consequences. */

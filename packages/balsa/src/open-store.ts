@@ -49,7 +49,7 @@ export async function openStore(given: OpenStoreOptions | MemberOrClientOptions)
   return openGuarded(async () => {
     const member = await openMember(settings, { signal, logger, warn }, worker)
     try {
-      return new ManagedStore(member, options)
+      return new ManagedStore(member, options, undefined, warn)
     } catch (error) {
       await member.close()
       throw error

@@ -11,7 +11,7 @@ const HINT = 'Start a majority of the members, and check that this client has th
 
 type Options = Partial<Pick<ClusterOptions, 'members' | 'secret' | 'previousSecret'>> & { readonly clusterToken?: string | undefined }
 
-const processWarning = (message: string): void => process.emitWarning(message, 'BalsaWarning')
+export const processWarning = (message: string): void => process.emitWarning(message, 'BalsaWarning')
 
 export class SecretAccess {
   readonly connect: Connect
@@ -58,9 +58,9 @@ export class SecretAccess {
             hasResponded = true
             handlers.onData(bytes)
           },
-          onClose: (reason) => {
+          onClose: (reason, isRejected) => {
             if (!hasResponded) this.#failures.set(endpoint, hasGivenUp ? 'no response' : reason)
-            handlers.onClose(reason)
+            handlers.onClose(reason, isRejected)
           },
         })
         return observingClose(connection, () => (hasGivenUp = true))

@@ -21,6 +21,8 @@ export interface ClientOptions extends SessionStoreOptions {
   readonly attemptTimeoutMs?: number
   /** The time limit for connecting, including the handshake. Default 2000 ms, or 5000 ms at peer ports. */
   readonly connectTimeoutMs?: number
+  /** Called once when attempts have failed for ten seconds, with each member's reason. Default: no warning. */
+  readonly warn?: ((message: string) => void) | undefined
 }
 
 /** Options of {@link Client.status}. */

@@ -13,8 +13,10 @@ import type {
   WatchRequest,
   Welcome,
 } from '@balsa/kv'
+import { MAX_WATCHES, needsQuorum, StallWarning } from '@balsa/kv/internal'
 import { AbandonedCalls } from './abandoned-calls.js'
 import { changes } from './admin.js'
+import { SECRET_HINT } from './close-error.js'
 import { ConnectionPool, type PooledConnection } from './connection-pool.js'
 import { ServerConnection, type Unnumbered } from './connection.js'
 import { commandBytes } from './requests.js'
@@ -38,6 +40,7 @@ export interface ClusterBackendOptions {
   readonly crc32: Crc32
   readonly connectTimeoutMs: number
   readonly attemptTimeoutMs: number
+  readonly warn?: ((message: string) => void) | undefined
 }
 
 /** Errors that no retry on any member can resolve. */
@@ -83,12 +86,16 @@ interface GuardedConnection extends PooledConnection {
 
 /** The backend for a remote cluster. It connects to members on demand and searches for the leader. */
 export class ClusterBackend implements StoreBackend {
+  readonly maxWatches: number = MAX_WATCHES
   readonly #options: ClusterBackendOptions
   readonly #finder: LeaderFinder
   readonly #abandoned: AbandonedCalls
   readonly #connections: ConnectionPool<GuardedConnection>
   readonly #history: ClientHistory = { seen: new SeenHistory(), legacySession: null, lostSessions: new Set() }
   readonly #detector: ReplacementDetector
+  readonly #stall: StallWarning
+  /** A member can refuse new watches while it serves everything else. */
+  readonly #refusedWatches: StallWarning
   #listener: BackendListener | null = null
   #members: readonly Pick<MemberSummary, 'id' | 'clientAddress'>[] = []
   /** The cluster id from the first handshake. Members of other clusters are rejected, so that no write reaches the wrong cluster. */
@@ -105,6 +112,8 @@ export class ClusterBackend implements StoreBackend {
     this.#connections = new ConnectionPool((endpoint, onClosed) => this.#open(endpoint, onClosed))
     this.#finder = new LeaderFinder(options.endpoints, options.random, undefined, options.atPeerPorts === true ? 'random' : 'listed')
     this.#abandoned = new AbandonedCalls(options.attemptTimeoutMs)
+    this.#stall = new StallWarning(options.clock, options.warn)
+    this.#refusedWatches = new StallWarning(options.clock, options.warn, 'new watches')
     this.#detector = new ReplacementDetector({
       clock: options.clock,
       endpoints: () => this.endpoints,
@@ -147,11 +156,12 @@ export class ClusterBackend implements StoreBackend {
     const member = this.#connections.to(endpoint)
     const { connection, guard, pinger } = member
     // Any member can serve a stale read, so its success does not identify the leader.
-    const provesLeader = request.type === 'write' || request.type === 'admin' || (isRead(request) && request.consistency !== 'stale')
+    const provesLeader = needsQuorum(request)
     const isChange = request.type === 'admin' && changes(request.admin)
     const sent = connection.request(unnumbered(request), {
       onAnswer: (answer) => {
         this.#abandoned.answered(endpoint)
+        this.#stall.responded(provesLeader)
         if (provesLeader) this.#finder.succeeded(endpoint)
         guard.recordAnswer(request, answer)
         this.#clusterVersion = Math.max(this.#clusterVersion ?? 1, connection.cluster?.version ?? 1)
@@ -159,7 +169,12 @@ export class ClusterBackend implements StoreBackend {
         handlers.onAnswer(withVersions(answer, connection))
         if (provesLeader) this.#refresh(connection)
       },
-      onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, pinned !== null, isChange)),
+      onError: (error) => {
+        const retryAfterMs = this.#retryAfterMs(member, error, pinned !== null, isChange)
+        if (retryAfterMs === null || pinned !== null || isChange) return handlers.onError(error, retryAfterMs)
+        this.#stall.failed(endpoint, error)
+        handlers.onError(this.#stall.explain(error), retryAfterMs)
+      },
     })
     if (request.type === 'write') pinger.writeSent()
     // Read the clock after sending. A `lastProgressMs` later than `beganMs` means that the member has responded, but sending on an idle
@@ -171,7 +186,9 @@ export class ClusterBackend implements StoreBackend {
       hasTimedOut = true
       if (isChange) return NO_RETRY_MS
       const isWorkedOn = this.#options.clock.now() - sent.workingMs() < this.#options.attemptTimeoutMs
-      return isWorkedOn ? null : this.#silent(member, Math.max(beganMs, sent.workingMs()), leaving)
+      const delayMs = isWorkedOn ? null : this.#silent(member, Math.max(beganMs, sent.workingMs()), leaving)
+      if (delayMs !== null && pinned === null) this.#stall.failed(endpoint, null)
+      return delayMs
     }
     const cancel = (): boolean => {
       const isUnsent = sent.cancel()
@@ -217,11 +234,18 @@ export class ClusterBackend implements StoreBackend {
     const sent = connection.watch(request, credit, {
       onEvents: (watched) => {
         heardMs = clock.now()
+        this.#stall.responded(watched.events.length > 0)
+        this.#refusedWatches.responded(false)
         guard.recordEvents(request, watched)
         handlers.onEvents(watched)
         if (guard.isVerified) this.#refresh(connection)
       },
-      onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, false, false)),
+      onError: (error) => {
+        const retryAfterMs = this.#retryAfterMs(member, error, false, false)
+        const stall = error.code === 'OVERLOADED' ? this.#refusedWatches : this.#stall
+        if (retryAfterMs !== null) stall.failed(endpoint, error)
+        handlers.onError(stall.explain(error), retryAfterMs)
+      },
     })
     pinger.watchOpened()
     const silent = (): number => {
@@ -249,6 +273,8 @@ export class ClusterBackend implements StoreBackend {
       crc32,
       connectTimeoutMs,
       earlyCloseHint: this.#options.atPeerPorts === true ? 'the member is starting, stopping or at its connection limit' : undefined,
+      rejectionHint: this.#options.atPeerPorts === true ? SECRET_HINT : undefined,
+      maxWatches: MAX_WATCHES,
       maxBufferedBytes: MAX_BUFFERED_BYTES,
       filter: { admit: (request) => guard.admit(request) },
       onWelcome: (welcome) => {
@@ -281,7 +307,7 @@ export class ClusterBackend implements StoreBackend {
       guard,
       pinger,
       get usable() {
-        return connection.usable
+        return connection.usable && !connection.isFull
       },
       close: (reason) => connection.close(reason),
     }
@@ -356,9 +382,6 @@ function withVersions(answer: StoreAnswer, { cluster }: ServerConnection): Store
     status: { ...answer.status, clusterVersion: cluster?.version ?? 1, maxClusterVersion: cluster?.maxVersion ?? 1 },
   }
 }
-
-const isRead = (request: StoreRequest): request is StoreRequest & { readonly type: 'get' | 'query' } =>
-  request.type === 'get' || request.type === 'query'
 
 function unnumbered(request: StoreRequest): Unnumbered {
   return request.type === 'status' ? { type: 'status' } : request

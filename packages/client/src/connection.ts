@@ -27,6 +27,7 @@ import {
   type Welcome,
   writeRequest,
 } from '@balsa/kv'
+import { closeError } from './close-error.js'
 import { ANSWERS, commandBytes, numbered, ownValue, requestError, type Unnumbered } from './requests.js'
 
 export type { Unnumbered }
@@ -60,6 +61,10 @@ export interface ServerConnectionOptions {
   readonly maxBufferedBytes: number
   /** Explains why the server may have closed the connection before the handshake. */
   readonly earlyCloseHint?: string | undefined
+  /** What to check if a side rejects the other's credentials. Default: the certificates. */
+  readonly rejectionHint?: string | undefined
+  /** The connection becomes full when it has this many watches. Default: never. */
+  readonly maxWatches?: number
   /** Returns the credentials for this connection, or null (the default) for no login. Requests wait until the login completes. */
   readonly credentials?: (challenge: string) => Credentials | null
   /** Receives a token that can replace the password in later logins. */
@@ -96,9 +101,6 @@ interface Pending {
   cancelled: boolean
   workingMs: number
 }
-
-/** Common causes: the peer port was given, only one side uses TLS, or a certificate was rejected. */
-const EARLY_CLOSE_HINT = 'check that this is a client port, and whether it needs https:// or a client certificate'
 
 /** The connection is replaced at this id, before request ids overflow. */
 const LAST_ID = 0xffff_fff0
@@ -145,6 +147,7 @@ export class ServerConnection {
   #lastHeardMs = -Infinity
   #ping: { readonly id: number; readonly onResponse: (status: MemberStatus | null) => void } | null = null
   #isLeaving = false
+  #isFull = false
 
   constructor(options: ServerConnectionOptions) {
     this.#options = options
@@ -159,10 +162,7 @@ export class ServerConnection {
         this.#opened()
       },
       onData: (bytes) => this.#received(bytes),
-      onClose: (reason) => {
-        const hint = isOpen && this.#welcome === null ? `, before the handshake: ${options.earlyCloseHint ?? EARLY_CLOSE_HINT}` : ''
-        this.#end(new BalsaError('UNAVAILABLE', `${endpoint}: ${reason}${hint}`))
-      },
+      onClose: (reason, isRejected = false) => this.#end(closeError(options, reason, isRejected, isOpen && this.#welcome === null)),
     })
     if (this.#closed) connection.close()
     else this.#connection = connection
@@ -184,6 +184,11 @@ export class ServerConnection {
   /** Whether the connection accepts new requests. False once it is closed, has run out of ids, or was retired by `tryNextAddress`. */
   get usable(): boolean {
     return !this.#closed && !this.#isLeaving && this.#nextId < LAST_ID
+  }
+
+  /** Whether new work should go to another connection, because this one has reached `maxWatches`. It closes when its work has ended. */
+  get isFull(): boolean {
+    return this.#isFull
   }
 
   get #bufferedBytes(): number {
@@ -240,7 +245,8 @@ export class ServerConnection {
   }
 
   #closeIfReplaced(): void {
-    if (!this.usable && this.#pending.size + this.#waiting.size + this.#watches.size === 0) this.close('the connection was replaced')
+    if ((!this.usable || this.#isFull) && this.#pending.size + this.#waiting.size + this.#watches.size === 0)
+      this.close('the connection was replaced')
   }
 
   /** Sends a request. At most one handler is called, once, and never before this method returns. */
@@ -268,6 +274,7 @@ export class ServerConnection {
     const watch: Watch = { request, handlers, id: 0, credit, cancelled: false }
     if (this.usable) {
       this.#waitingWatches.add(watch)
+      this.#isFull ||= this.#watches.size + this.#waitingWatches.size >= (this.#options.maxWatches ?? Infinity)
       this.#sendWaiting()
     } else {
       const error = new BalsaError('UNAVAILABLE', `${this.endpoint}: the connection is closed`)

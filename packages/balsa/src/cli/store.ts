@@ -1,14 +1,23 @@
-import { Client, EtcdClient, EtcdStore } from '@balsa/client'
+import { Client, type ClientOptions, EtcdClient, EtcdStore } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
 import type { KeyValueStore, Store } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
+import { escapeControl } from '@balsa/server'
 import { NodeHttp2Dialer } from '../http2-dialer.js'
+import type { Io } from './io.js'
 import { type CommonOptions, urlsOf } from './options.js'
 import { memberTls, readTls } from './tls.js'
 
-type Where = Pick<CommonOptions, 'endpoints' | 'secure' | 'timeoutMs' | 'tls' | 'login' | 'secret'>
+type Where = Pick<CommonOptions, 'endpoints' | 'secure' | 'timeoutMs' | 'tls' | 'login' | 'secret'> & Pick<ClientOptions, 'warn'>
 
-const common = ({ endpoints, timeoutMs, login }: Where) => ({
+/** Makes a command that waits without a time limit say why it cannot reach the cluster. */
+export const withWarnings = (options: CommonOptions, io: Io): CommonOptions & Where => ({
+  ...options,
+  warn: (message) => io.err(`balsactl: ${escapeControl(message)}\n`),
+})
+
+const common = ({ endpoints, timeoutMs, login, warn }: Where) => ({
+  warn,
   endpoints,
   login,
   clock: new NodeClock(),

@@ -41,8 +41,9 @@ export class ClientStore extends ManagedStore {
   readonly #admin = new Admin((admin, call) => this.ask({ type: 'admin', admin }, call, changes(admin)))
   #lastStatus: MemberStatus | undefined
 
-  private constructor(access: SecretAccess, options: Options) {
-    const settings = backendOptions(access.clientOptions)
+  private constructor(access: SecretAccess, options: Options, warn: OpenContext['warn']) {
+    // Until the store is open, `open` says what it waits for.
+    const settings = backendOptions({ ...access.clientOptions, warn: (message) => this.#lastStatus !== undefined && warn(message) })
     const backend = new StoppingBackend(settings)
     // The job ports in `clientOptions` name no member: clients may share a name, so one must not take over another's running jobs.
     const session = { ...access.clientOptions, attemptTimeoutMs: settings.attemptTimeoutMs }
@@ -60,7 +61,7 @@ export class ClientStore extends ManagedStore {
     const stored = dataDir ? await findIdentity(new NodeFileSystem(), dataDir, crc32) : null
     const role = `this instance is a client, because ${id ? `members does not list ${JSON.stringify(id)}` : 'it has no id'}`
     const waiting = (): string => [`${role}, and it reaches no quorum`, ...access.failures].join('; ')
-    const store = new ClientStore(access, options)
+    const store = new ClientStore(access, options, context.warn)
     const log = new ReasonLog('openStore', context.warn)
     const timer = setInterval(() => log.report(waiting()), WARN_AFTER_MS)
     try {

@@ -44,11 +44,12 @@ export class ManagedStore extends SessionStore implements MembershipCalls {
     member: MemberHandle | ClusterHandle,
     options: Partial<OpenStoreOptions>,
     session: Pick<SessionStoreOptions, 'clock' | 'mirrorClock' | 'sessionTtlMs' | 'jobs'> = { clock: new NodeClock() },
+    warn?: (message: string) => void,
   ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
     const ports = { ...session, random: new NodeRandom() }
     const Backend = options.members === undefined ? LocalBackend : CachingBackend
-    super('backend' in member ? member.backend : new Backend(member, ports), {
+    super('backend' in member ? member.backend : new Backend(member, { ...ports, warn }), {
       jobs: { ...NODE_JOB_PORTS, member: options.id ?? '' },
       ...ports,
       deadlineMs,

@@ -69,7 +69,7 @@ export const isRetryable = (error: BalsaError): boolean => RETRYABLE.has(error.c
 export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boolean): BalsaError {
   const { code, message, unprocessed } = status
   const text = `${endpoint}: ${message}`
-  if (unprocessed) return new BalsaError('UNAVAILABLE', text)
+  if (unprocessed) return new BalsaError('UNAVAILABLE', text, { hint: status.hint })
   // Strip a trailing "(...)" before the lookup: a Balsa server appends its limit there if the limit differs from etcd's.
   const named = TEXTS.get(message.replace(/ \(.*\)$/, ''))
   if (named !== undefined) return refusalError(named, text)

@@ -44,7 +44,10 @@ export function attemptUnary<Request extends object, Response extends object>(
   options: GrpcCallOptions = {},
 ): UnaryAttempt {
   let answer: Uint8Array | null = null
-  const fail = (error: BalsaError): void => handlers.onError(error, retryAfter(channel, sent.endpoint, error))
+  const fail = (error: BalsaError): void => {
+    const retryAfterMs = retryAfter(channel, sent.endpoint, error)
+    handlers.onError(channel.explain(error), retryAfterMs)
+  }
   const sent = channel.call(method.path, options, {
     onMessage: (message) => {
       answer ??= message
@@ -74,5 +77,5 @@ export function retryAfter(channel: GrpcChannel, endpoint: string, error: BalsaE
   if (channel.closed) return null
   if (error.code === 'UNAUTHENTICATED' && channel.logInAgain(endpoint)) return 0
   if (!isRetryable(error)) return null
-  return error.code === 'OVERLOADED' ? channel.later() : channel.failed(endpoint)
+  return error.code === 'OVERLOADED' ? channel.later() : channel.failed(endpoint, error)
 }

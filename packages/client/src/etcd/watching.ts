@@ -53,7 +53,7 @@ export class EtcdWatch implements WatchAttempt {
     this.#position = Math.max(0, request.startRevision - 1)
     this.#sent = channel.call(
       WatchService.methods.Watch.path,
-      { metadata: REQUIRE_LEADER },
+      { metadata: REQUIRE_LEADER, isWatch: true },
       {
         onMessage: (message) => this.#received(message),
         onEnd: (status) => {
@@ -139,7 +139,8 @@ export class EtcdWatch implements WatchAttempt {
   #fail(error: BalsaError): void {
     if (this.#ended) return
     this.#end()
-    this.#handlers.onError(error, retryAfter(this.#channel, this.#sent.endpoint, error))
+    const retryAfterMs = retryAfter(this.#channel, this.#sent.endpoint, error)
+    this.#handlers.onError(this.#channel.explain(error), retryAfterMs)
   }
 
   #end(): void {

@@ -13,6 +13,8 @@ export interface GrpcCallHandlers {
 
 export interface GrpcCallOptions {
   readonly metadata?: HeaderFields
+  /** Whether the call stays open indefinitely. Such calls get at most half of a connection's streams. */
+  readonly isWatch?: boolean
 }
 
 export interface GrpcCallEnvironment {
@@ -109,8 +111,8 @@ export class GrpcCall {
   }
 
   /** Called by the connection when it closes before the call has ended. */
-  connectionLost(reason: string): void {
-    this.#end({ code: GrpcCode.UNAVAILABLE, message: reason, unprocessed: this.#stream === null })
+  connectionLost(reason: string, hint?: string): void {
+    this.#end({ code: GrpcCode.UNAVAILABLE, message: reason, unprocessed: this.#stream === null, ...(hint === undefined ? {} : { hint }) })
   }
 
   #responded(fields: HeaderFields): void {

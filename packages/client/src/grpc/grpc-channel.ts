@@ -1,3 +1,4 @@
+import { StallWarning } from '@balsa/kv/internal'
 import type { Clock, Random } from '@balsa/raft'
 import { BalsaError } from '@balsa/raft'
 import { AbandonedCalls } from '../abandoned-calls.js'
@@ -19,6 +20,8 @@ export interface GrpcChannelOptions {
   readonly random: Random
   /** The maximum size of a received message in bytes. Default 64 MiB. */
   readonly maxMessageBytes?: number
+  /** Called once when attempts have failed for ten seconds, with each member's reason. Default: no warning. */
+  readonly warn?: ((message: string) => void) | undefined
 }
 
 /** The client keeps waiting for a partly received response as long as data arrives at least this often. */
@@ -52,12 +55,14 @@ export class GrpcChannel {
   readonly #connections: ConnectionPool<GrpcConnection>
   readonly #abandoned = new AbandonedCalls(ABANDONED_MS)
   readonly #login: LoginMemory
+  readonly #stall: StallWarning
   #filterFor: ((connection: GrpcConnection) => CallFilter) | null = null
   #closed = false
 
   /** Throws INVALID if `endpoints` is empty. */
   constructor(options: GrpcChannelOptions) {
     this.#options = options
+    this.#stall = new StallWarning(options.clock, options.warn)
     this.#login = new LoginMemory(options.login ?? null)
     this.#connections = new ConnectionPool((endpoint, onClosed) => this.#open(endpoint, onClosed))
     this.#finder = new LeaderFinder(options.endpoints, options.random)
@@ -89,7 +94,7 @@ export class GrpcChannel {
     const call = connection.call(path, options, {
       onMessage: (message) => handlers.onMessage(message),
       onEnd: (status) => {
-        if (status.code === GrpcCode.OK) this.succeeded(endpoint)
+        if (status.code === GrpcCode.OK) this.succeeded(endpoint, options.metadata?.['hasleader'] !== undefined)
         handlers.onEnd(status)
       },
     })
@@ -104,14 +109,21 @@ export class GrpcChannel {
   }
 
   /** Records a successful response, which resets the backoff. */
-  succeeded(endpoint: string): void {
+  succeeded(endpoint: string, showsQuorum = true): void {
+    this.#stall.responded(showsQuorum)
     this.#abandoned.answered(endpoint)
     this.#finder.succeeded(endpoint)
   }
 
-  /** Moves on to another server. Returns the delay in ms before the next attempt. */
-  failed(endpoint: string): number {
+  /** Moves on to another server. Returns the delay in ms before the next attempt. `error` is null if there was no response. */
+  failed(endpoint: string, error: BalsaError | null = null): number {
+    this.#stall.failed(endpoint, error)
     return this.#finder.failed(endpoint, undefined, this.#options.clock.now())
+  }
+
+  /** Returns the error to report for a failed attempt: another server's rejection of the credentials, if this one is only down. */
+  explain(error: BalsaError): BalsaError {
+    return this.#stall.explain(error)
   }
 
   /** Handles UNAUTHENTICATED. Returns true if a new connection will log in, so that a retry may succeed. */

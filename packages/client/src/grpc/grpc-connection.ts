@@ -1,6 +1,7 @@
 import type { BalsaError, Clock, Timer } from '@balsa/raft'
 import { AuthService } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'
+import { CERTIFICATE_HINT } from '../close-error.js'
 import type { LoginMemory } from '../login.js'
 import { GrpcCall, type GrpcCallHandlers, type GrpcCallOptions } from './grpc-call.js'
 import type { GrpcStatus } from './grpc-status.js'
@@ -43,6 +44,8 @@ export class GrpcConnection {
   readonly #calls = new Set<GrpcCall>()
   /** Calls that have not started. */
   readonly #held = new Map<GrpcCall, GrpcCallOptions>()
+  /** The watches that have started. */
+  readonly #watches = new Set<GrpcCall>()
   #open = false
   /** The authentication token sent with every call. Empty without a login. */
   #token = ''
@@ -63,7 +66,7 @@ export class GrpcConnection {
     this.#session = dialer.dial(endpoint, {
       onOpen: () => this.#opened(),
       onGoAway: () => this.#goAway(),
-      onClose: (reason) => this.#ended(reason),
+      onClose: (reason, isRejected) => this.#ended(reason, isRejected === true ? CERTIFICATE_HINT : undefined),
     })
   }
 
@@ -101,7 +104,18 @@ export class GrpcConnection {
   #offer(call: GrpcCall, options: GrpcCallOptions): void {
     if (!this.#open || this.#closed || this.filter?.admit(options) === false) return
     this.#held.delete(call)
+    if (options.isWatch === true) this.#startWatch(call)
+    else call.start(this.#session, this.#proof)
+  }
+
+  /** Retires the connection when watches have half of its streams. If they had all, every later call would wait for one of them to end. */
+  #startWatch(call: GrpcCall): void {
+    const limit = Math.max(1, (this.#session.maxStreams ?? Infinity) / 2)
+    if (this.#watches.size >= limit)
+      return this.#options.clock.defer(() => call.connectionLost('the connection has no stream for the watch'))
+    this.#watches.add(call)
     call.start(this.#session, this.#proof)
+    if (this.#watches.size >= limit) this.#goAway()
   }
 
   /**
@@ -215,6 +229,7 @@ export class GrpcConnection {
 
   #finished(call: GrpcCall): void {
     this.#calls.delete(call)
+    this.#watches.delete(call)
     this.#held.delete(call)
     this.#closeWhenIdle()
   }
@@ -234,7 +249,7 @@ export class GrpcConnection {
     })
   }
 
-  #ended(reason: string): void {
+  #ended(reason: string, hint?: string): void {
     if (this.#closed) return
     this.#closed = true
     this.#connectTimer?.cancel()
@@ -244,7 +259,7 @@ export class GrpcConnection {
     const calls = [...this.#calls]
     this.#calls.clear()
     this.#options.clock.defer(() => {
-      for (const call of calls) call.connectionLost(reason)
+      for (const call of calls) call.connectionLost(reason, hint)
       this.#options.onClosed()
     })
   }

@@ -15,11 +15,13 @@ export interface Http2SessionHandlers {
   onOpen(): void
   /** Called when the server accepts no new streams on this session. Open streams continue. */
   onGoAway(): void
-  /** Called exactly once, after all streams have closed, even if the session never opened. */
-  onClose(reason: string): void
+  /** Called exactly once, after all streams have closed, even if the session never opened. `isRejected`: TLS credentials failed. */
+  onClose(reason: string, isRejected?: boolean): void
 }
 
 export interface Http2Session {
+  /** The server's limit on concurrent streams, once the session is open. Default: none. */
+  readonly maxStreams?: number | undefined
   /** Opens a stream. Call it only after `onOpen`. No handler is called before this method returns. */
   open(fields: HeaderFields, handlers: Http2StreamHandlers): Http2Stream
   /** Sends a PING frame. `onAnswer` is not called if the session ends first. */

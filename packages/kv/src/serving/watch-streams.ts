@@ -34,6 +34,7 @@ interface Stream {
 const DELIVERY_BYTES = 256 * 1024
 /** An idle watch reports its position this often, so that the client can resume from there and knows that it is alive. */
 const PROGRESS_INTERVAL_MS = 10_000
+const LIMIT_HINT = 'End the watches that are no longer needed, or watch one prefix instead of many keys.'
 
 /**
  * The watches of one connection. Each sends as much as its credit allows, and all stop under backpressure. A client that does not read
@@ -64,7 +65,10 @@ export class WatchStreams {
 
   open(id: number, request: WatchRequest, credit: number): void {
     if (this.#streams.size >= this.#maxWatches)
-      return this.#refuse(id, new BalsaError('OVERLOADED', `more than ${this.#maxWatches} watches on this connection`))
+      return this.#refuse(
+        id,
+        new BalsaError('OVERLOADED', `more than ${this.#maxWatches} watches on this connection`, { hint: LIMIT_HINT }),
+      )
     const refusal = rangeRefusal(request)
     if (refusal !== null) return this.#refuse(id, new BalsaError(refusal.code, refusal.message))
     const stream: Stream = { id, watcher: null, credit, sentAtMs: this.#connection.now() }

@@ -1,7 +1,7 @@
-import { type Clock, invariant, type Random } from '@balsa/raft'
+import { invariant } from '@balsa/raft'
 import type { GetsAnswer, GetsOutcome } from '../model/kv-queries.js'
 import { withValue } from '../model/txn-codec.js'
-import { LocalBackend, type LocalChannel, type LocalMember } from './local-backend.js'
+import { LocalBackend, type LocalChannel, type LocalMember, type LocalPorts } from './local-backend.js'
 import { type CachedGet, ValueCache } from './value-cache.js'
 
 const CACHE_BYTES = 16 * 1024 * 1024
@@ -10,7 +10,7 @@ const CACHE_BYTES = 16 * 1024 * 1024
 export class CachingBackend extends LocalBackend {
   readonly batchesGets = true
 
-  constructor(member: LocalMember, ports: { readonly clock: Clock; readonly random: Random }, cacheBytes: number = CACHE_BYTES) {
+  constructor(member: LocalMember, ports: LocalPorts, cacheBytes: number = CACHE_BYTES) {
     // A channel ends when its member restarts or repairs itself. Read numbers then start again, so each channel has its own cache.
     const connect = (): LocalChannel => withCache(member.connect(), () => new ValueCache(cacheBytes))
     super({ connect, close: () => member.close(), ...(member.stopped === undefined ? {} : { stopped: member.stopped }) }, ports)

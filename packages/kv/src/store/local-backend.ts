@@ -10,6 +10,7 @@ import type {
   WatchHandlers,
 } from '../api/calls/backend.js'
 import type { WatchRequest } from '../watch/types.js'
+import { needsQuorum, StallWarning } from './stall-warning.js'
 
 /** A way to reach the member in this process: direct calls, or a connection to its thread. */
 export interface LocalChannel {
@@ -39,6 +40,13 @@ export interface LocalMember {
   close(): Promise<void>
 }
 
+export interface LocalPorts {
+  readonly clock: Clock
+  readonly random: Random
+  /** Called once when attempts have failed for ten seconds. */
+  readonly warn?: ((message: string) => void) | undefined
+}
+
 const FIRST_BACK_OFF_MS = 10
 const LONGEST_BACK_OFF_MS = 500
 
@@ -63,6 +71,7 @@ export class LocalBackend implements StoreBackend {
   readonly #member: LocalMember
   readonly #clock: Clock
   readonly #random: Random
+  readonly #stall: StallWarning
   #channel: LocalChannel | null = null
   #mayReopen: boolean
   #fatal: BalsaError | null = null
@@ -70,7 +79,8 @@ export class LocalBackend implements StoreBackend {
   #hasWritten = false
   #notBeforeMs = 0
 
-  constructor(member: LocalMember, { clock, random }: { readonly clock: Clock; readonly random: Random }) {
+  constructor(member: LocalMember, { clock, random, warn }: LocalPorts) {
+    this.#stall = new StallWarning(clock, warn)
     this.#member = member
     this.#clock = clock
     this.#random = random
@@ -94,6 +104,7 @@ export class LocalBackend implements StoreBackend {
     const sent = this.#connected().request(request, {
       onAnswer: (answer) => {
         this.#failures = 0
+        this.#stall.responded(needsQuorum(request))
         this.#hasWritten ||= answer.type === 'result'
         handlers.onAnswer(answer)
       },
@@ -110,7 +121,10 @@ export class LocalBackend implements StoreBackend {
 
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
     const watch = this.#connected().watch(request, credit, {
-      onEvents: (watched) => handlers.onEvents(watched),
+      onEvents: (watched) => {
+        this.#stall.responded(watched.events.length > 0)
+        handlers.onEvents(watched)
+      },
       onError: (error) => handlers.onError(this.#fatal ?? error, this.#retryAfterMs(this.#fatal ?? error)),
     })
     return { ...watch, silent }
@@ -131,6 +145,7 @@ export class LocalBackend implements StoreBackend {
   /** Returns the retry delay, or null if the error is permanent. Calls that fail together share one backoff step. */
   #retryAfterMs(error: BalsaError): number | null {
     if (FINAL.has(error.code) || (!this.#mayReopen && (error.family === 'fatal' || error.code === 'STOPPED'))) return null
+    this.#stall.failed('this member', error)
     const now = this.#clock.now()
     if (now >= this.#notBeforeMs) {
       const longest = Math.min(LONGEST_BACK_OFF_MS, FIRST_BACK_OFF_MS * 2 ** this.#failures)

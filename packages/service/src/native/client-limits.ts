@@ -1,4 +1,5 @@
 import { MAX_CLIENT_FRAME_BYTES } from '@balsa/kv'
+import { MAX_WATCHES } from '@balsa/kv/internal'
 
 /** Limits per client connection and per member. Times are in ms, sizes in bytes. */
 export interface ClientLimits {
@@ -37,7 +38,7 @@ export const DEFAULT_CLIENT_LIMITS: ClientLimits = {
   maxPartialBytes: 128 * MIB,
   maxInFlightPerConnection: 4096,
   maxInFlight: 50_000,
-  maxWatchesPerConnection: 20_000,
+  maxWatchesPerConnection: MAX_WATCHES,
   pauseAboveBytes: MIB,
   maxQueuedBytes: 16 * MIB,
   slowReaderTimeoutMs: 30_000,

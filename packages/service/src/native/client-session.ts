@@ -63,7 +63,10 @@ export interface ClientInfo {
   readonly certificateName?: string
   /** When the connection was accepted. Default: now. */
   readonly openedMs?: number
-  /** Whether the client is the application that embeds this member. It has all permissions, and is never dropped as slow or idle. */
+  /**
+   * Whether the client is the application that embeds this member. It has all permissions and no limit on watches, and is never dropped as
+   * slow or idle.
+   */
   readonly trusted?: boolean
   /** Overrides the member's checksum function for this connection's frames. Both ends must use the same function. */
   readonly crc32?: Crc32
@@ -186,7 +189,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
       },
       barrier: (fresh) => this.#atGate()?.then(() => watching().barrier(fresh)) ?? watching().barrier(fresh),
     }
-    this.#streams = new WatchStreams(service, connection, host.limits.maxWatchesPerConnection)
+    this.#streams = new WatchStreams(service, connection, this.#trusted ? Infinity : host.limits.maxWatchesPerConnection)
     // The magic bytes are sent together with the first response.
     this.#writer.raw(CLIENT_MAGIC)
   }

@@ -5,7 +5,7 @@ import { escapeControl } from '@balsa/server'
 import { exitCodeOfSignal, runGuarded, Signals } from '../guarded-process.js'
 import { EXIT, type Io } from '../io.js'
 import { type CommonFlags, commonOptions, readDuration } from '../options.js'
-import { withStore } from '../store.js'
+import { withStore, withWarnings } from '../store.js'
 import { UsageError } from '../text.js'
 
 export interface HoldFlags extends CommonFlags {
@@ -78,7 +78,7 @@ async function hold(work: Work, flags: HoldFlags, io: Io): Promise<number> {
   const common = commonOptions(flags, io)
   const signals = new Signals(() => waiting.abort())
   try {
-    return await withStore(common, async (store) => {
+    return await withStore(withWarnings(common, io), async (store) => {
       await requireReachable(store, name, waiting.signal)
       const held = await acquired(store, options, work, io)
       return held === null ? EXIT.unreachable : runWhileHeld(held, work, options.ttlMs, signals, io)
@@ -133,7 +133,7 @@ async function listen(name: string, flags: ElectFlags, io: Io): Promise<number> 
   const common = commonOptions(flags, io)
   const signals = new Signals(() => controller.abort())
   try {
-    return await withStore(common, async (store) => {
+    return await withStore(withWarnings(common, io), async (store) => {
       await requireReachable(store, name, controller.signal)
       for await (const leader of store.election(name).observe({ signal: controller.signal })) {
         await io.out(`${leader === null ? '' : escapeControl(leader.text())}\n`)

@@ -10,7 +10,7 @@ import { EXIT, type Io } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { jsonLine, tabbed } from '../output.js'
 import { type SelectionFlags, selectionOf, wholeNumber } from '../selection.js'
-import { withStore } from '../store.js'
+import { withStore, withWarnings } from '../store.js'
 import { UsageError } from '../text.js'
 
 export interface WatchFlags extends CommonFlags, EncodingFlags, SelectionFlags {
@@ -32,7 +32,7 @@ export async function watch(keyText: string, command: readonly string[], flags: 
   const selection = selectionOf(keyText, flags, encoding)
   const how = watchOptions(flags)
   const limit = wholeNumber(flags.limit, '--limit') ?? Number.POSITIVE_INFINITY
-  return withStore(options, (store) =>
+  return withStore(withWarnings(options, io), (store) =>
     untilInterrupted(async (signal) => {
       let seen = 0
       try {

@@ -1,6 +1,7 @@
 import { BalsaError } from '@balsa/raft'
 import { checkCall } from '../../api/calls/call-options.js'
 import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../../api/store-types.js'
+import { forLibrary } from '../../api/calls/watch-limit.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, TRANSIENT } from './kept-lease.js'
 import { firstContender, isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQueue } from './queue.js'
@@ -239,7 +240,7 @@ class QueueElection implements Election {
         isVacant = leader === null
         const watched = leader === null ? { prefix: this.#prefix } : leader.key
         try {
-          for await (const event of store.watch(watched, { ...options, fromRevision: revision + 1 })) {
+          for await (const event of store.watch(watched, forLibrary({ ...options, fromRevision: revision + 1 }))) {
             if (event.type !== 'put' || leader === null) break
             yield event.entry
           }

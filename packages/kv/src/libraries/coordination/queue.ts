@@ -6,6 +6,7 @@ import { BalsaError } from '@balsa/raft'
 import { bytesEqual, keyToString } from '../../backend/byte-string.js'
 import { toBytes, toNumber } from '../../api/calls/selection.js'
 import type { BytesLike, CallOptions, KeyValue, ReadOptions, Transaction } from '../../api/store-types.js'
+import { forLibrary } from '../../api/calls/watch-limit.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, momentOf } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
@@ -260,7 +261,7 @@ export async function untilDeleted(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    for await (const event of store.watch(key, { fromRevision: revision + 1, only: 'deletes', signal })) {
+    for await (const event of store.watch(key, forLibrary({ fromRevision: revision + 1, only: 'deletes', signal }))) {
       if (event.type === 'delete') return
     }
   } catch (error) {

@@ -1,4 +1,5 @@
 import type { WatchEvent } from '../../api/store-types.js'
+import { forLibrary } from '../../api/calls/watch-limit.js'
 import type { JobEnvironment } from './environment.js'
 import { endOf, lastPart, type Layout } from './layout.js'
 import { PAGE_TOKENS, Window } from './window.js'
@@ -46,7 +47,7 @@ export class QueueView {
 
   /** Applies watch events to the view until the session ends. */
   async follow(): Promise<void> {
-    const options = { fromRevision: this.revision + 1, signal: this.#signal }
+    const options = forLibrary({ fromRevision: this.revision + 1, signal: this.#signal })
     for await (const event of this.#environment.store.watch(this.#layout.between('todo/', this.#end), options)) {
       if (event.type === 'progress') continue
       this.#apply(event)

@@ -8,6 +8,7 @@ import { Waiting } from '../../api/calls/waiting.js'
 import { Budget, hasCode } from '../../api/convenience/budget.js'
 import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
 import type { CallOptions, KeyValue, Selection, WatchEvent } from '../../api/store-types.js'
+import { forLibrary } from '../../api/calls/watch-limit.js'
 import { CatchUp } from './catch-up.js'
 import { bytesOf, Contents, tooLarge, type Version, type Write } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'
@@ -243,7 +244,7 @@ export class Follower {
 
   /** Applies watch events to the contents. It never returns normally: it ends by throwing. */
   async #follow(): Promise<void> {
-    const options = { fromRevision: this.contents.revision + 1, progress: true, signal: this.#stop.signal }
+    const options = forLibrary({ fromRevision: this.contents.revision + 1, progress: true, signal: this.#stop.signal })
     const watch = this.#environment.watch(this.settings.selection, options)
     this.#watch = watch
     try {
