@@ -144,7 +144,8 @@ export interface KeyValueStore extends Coordination, AsyncDisposable {
    * Streams changes in revision order, each exactly once, across reconnects and leader changes. The watch starts with the iteration, and
    * ends when the loop exits or the store closes. It reports every write that this store is asked for after that start. Before you ask
    * another store to write, await `startWatch` instead.
-   * @throws COMPACTED if the next event is no longer in the history (read the keys again); CLUSTER_MISMATCH; ABORTED.
+   * @throws COMPACTED if the next event is no longer in the history (read the keys again); OVERLOADED if a client already has 20,000
+   * watches; CLUSTER_MISMATCH; ABORTED.
    * @example
    * for await (const event of store.watch({ prefix: 'app/' })) console.log(event.type, event.revision)
    */
