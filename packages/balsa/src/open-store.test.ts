@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { Member, parseConfig } from '@balsa/server'
 import { freePorts } from 'test-ports'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from './connect.js'
 import { temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
@@ -27,6 +27,18 @@ describe('openStore', () => {
       await store.close()
       await store.close()
     }
+  })
+
+  it.each([
+    [256, [expect.stringMatching(/may use 256 MiB of memory, and a member needs 512 MiB/)]],
+    [512, []],
+    [0, []],
+  ])('warns only of a container with too little memory (limit: %i MiB)', async (mebibytes, warnings) => {
+    onTestFinished(() => void vi.restoreAllMocks())
+    vi.spyOn(process, 'constrainedMemory').mockReturnValue(mebibytes * 2 ** 20)
+    const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    await (await openStore({ dataDir })).close()
+    expect(emitWarning.mock.calls.map(([message]) => message)).toEqual(warnings)
   })
 
   it('handles a large import in a script passed to node -e', async () => {

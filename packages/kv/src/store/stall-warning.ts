@@ -47,7 +47,7 @@ export class StallWarning {
     if (this.#warn !== undefined) this.#clock.defer(() => this.#warn?.(message))
   }
 
-  /** Records a response. A member without a quorum still serves its status, stale reads and idle watches, so those only end a disconnection. */
+  /** Records a response. A member without a quorum serves its status, stale reads and idle watches, which end only a disconnection. */
   responded(showsQuorum: boolean): void {
     if (this.#errors.size === 0 || !(showsQuorum || this.#isQuiet || this.#reachesNoMember)) return
     this.#errors.clear()

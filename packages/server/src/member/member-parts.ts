@@ -39,6 +39,7 @@ import {
 import { type ReplicaHooks, replicaOptions } from './member-replica.js'
 import { openMemberTables, tableRepairs } from './member-tables.js'
 import { exportHealth, metersOf, watchReplica } from './member-watch.js'
+import { memoryWarning } from './memory-limit.js'
 import { requireOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { accessOf, listOf, peerNetwork } from './peer-network.js'
 import { mayRename } from './rename.js'
@@ -98,6 +99,8 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   if (settings.ports !== 'none') requireOpenFiles(openFileLimit())
   const { logger, walDir, maxClusterVersion } = settings
   const { warn = (text) => (given.logger === undefined ? process.emitWarning(text, 'BalsaWarning') : logger.warn({}, text)) } = given
+  const shortage = memoryWarning()
+  if (shortage !== null) warn(shortage)
   const clock = new NodeClock()
   const health = new StorageHealth(clock, logger)
   const whileOpening = <Result>(work: () => Promise<Result>) => withProbes({ settings, clock }, health, work)
