@@ -42,6 +42,7 @@ function commandOf(below, index, version) {
       { type: 'acquire', stamp, key: Buffer.from(`lock${below(3)}/`), value, ttlMs: 2000, lease: BigInt(1000 + index) },
       { type: 'clock', term: termOf(index), wallMs: 1e12 + 100 * index },
     )
+  if (version >= 6) commands.push({ type: 'increment', stamp, key: key(900 + below(5)), by: 1, ttlMs: 1 + below(2000), isWindow: true })
   return commands[below(commands.length + 1)] ?? { type: 'advance' }
 }
 

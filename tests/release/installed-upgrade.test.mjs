@@ -5,6 +5,7 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { connect } from 'balsa'
 import { succeed } from '../compat/checks.mjs'
 import { until } from '../support/local-cluster.mjs'
@@ -52,7 +53,8 @@ test(`a 0.2.0 cluster with ${KEYS} keys upgrades under writes with nothing lost`
     await restart(member, balsad)
     t.diagnostic(/.*converted the data file.*/.exec(await readFile(member.logFile, 'utf8'))[0])
   }
-  for (const member of cluster.members) await until(async () => (await version(member)) === 7, { what: 'cluster version 7' })
+  for (const member of cluster.members)
+    await until(async () => (await version(member)) === MAX_CLUSTER_VERSION, { what: 'the newest cluster version' })
   await writes()
   await verify()
 

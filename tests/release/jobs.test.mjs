@@ -1,4 +1,4 @@
-/** Jobs and schedules of 0.4.0 and 0.5.0 survive an upgrade, and their workers share a queue with this release's. */
+/** Jobs and schedules of every release since 0.4.0 survive an upgrade, and their workers share a queue with this release's. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -6,9 +6,8 @@ import { pathToFileURL } from 'node:url'
 import { openStore } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { appDirectory } from '../process/apps.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { clusterVersionOf, releasedBuild, releasesSince } from './released-build.mjs'
 
-const RELEASES = ['0.4.0', '0.5.0']
 const moduleOf = (release) => pathToFileURL(releasedBuild(release).index).href
 const LINES = ['alone', 'once', 'keyed', 'g0', 'g1']
 const PATIENT = { timeoutMs: 120_000, intervalMs: 200 }
@@ -138,10 +137,10 @@ async function openAfterKill(t, previous) {
   }
 }
 
-/** The earlier release, which does not know how this one holds a `once` key, ends jobs in each way. */
+/** The earlier release, which may not know how this one holds a `once` key, ends jobs in each way. */
 async function endOnceJobs(t, previous) {
   const { directory } = await appDirectory(t)
-  const options = { dataDir: join(directory, 'data'), maxClusterVersion: Number(previous[2]) }
+  const options = { dataDir: join(directory, 'data'), maxClusterVersion: clusterVersionOf(previous) }
   async function using(open, use) {
     const store = await open(options)
     return use(store.queue('q', { attempts: 1 }), store).finally(() => store.close())
@@ -163,7 +162,7 @@ async function endOnceJobs(t, previous) {
   })
 }
 
-for (const previous of RELEASES) {
+for (const previous of releasesSince('0.4.0')) {
   test(`three instances go from ${previous} to this release under load, and no job or tick is lost, doubled or reordered`, (t) =>
     upgradeUnderLoad(t, previous))
   test(`the waiting, running and dead jobs, keys and schedules of a killed ${previous} work with this release`, (t) =>

@@ -8,7 +8,7 @@ import { after, test } from 'node:test'
 import { testStore } from 'balsa'
 import { Keyv as Keyv5 } from 'keyv'
 import { install } from '../docs/terminal.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { releasedBuild, releasesSince } from './released-build.mjs'
 
 const project = mkdtempSync(join(tmpdir(), 'balsa-keyv-'))
 after(() => rmSync(project, { recursive: true, force: true }))
@@ -211,4 +211,16 @@ for (const [name, [Before, After, options]] of Object.entries(UPGRADES)) {
     await keyv.clear()
     assert.deepEqual(await keys(), [])
   })
+}
+
+for (const release of releasesSince('0.5.0')) {
+  for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
+    test(`${name}: the adapters of ${release} and of this build read each other's entries`, async (t) => {
+      const { share } = await setUp(t)
+      const { KeyvBalsa: Previous } = await import(join(releasedBuild(release).index, '../keyv.js'))
+      const both = [Previous, KeyvBalsa].flatMap((Adapter) => share(Adapter, Keyv, ['s']))
+      for (const [at, keyv] of both.entries()) await keyv.set(`k${at}`, at, HOUR_MS)
+      for (const keyv of both) assert.deepEqual(await list(keyv), ['k0=0', 'k1=1'])
+    })
+  }
 }

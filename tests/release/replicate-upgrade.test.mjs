@@ -1,24 +1,25 @@
 // @ts-check
-/** Tests upgrading `replicate` clusters from the real releases 0.2.0 to 0.5.0, one member at a time. */
+/** Tests upgrading `replicate` clusters from the real releases since 0.2.0, one member at a time. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { replicate } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 import { appDirectory } from '../process/apps.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { clusterVersionOf, releasedBuild, releasesSince } from './released-build.mjs'
 
 const LIMIT = { timeout: 240_000 }
 const IDS = ['a', 'b', 'c']
 const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
-const LATER = [
-  { version: 3, name: '0.3.0', release: pathToFileURL(releasedBuild('0.3.0').index).href },
-  { version: 4, name: '0.4.0', release: pathToFileURL(releasedBuild('0.4.0').index).href },
-  { version: 5, name: '0.5.0', release: pathToFileURL(releasedBuild('0.5.0').index).href },
-]
+const LATER = releasesSince('0.3.0').map((name) => ({
+  version: clusterVersionOf(name),
+  name,
+  release: pathToFileURL(releasedBuild(name).index).href,
+}))
 const NEW = 'balsa'
 
 /** An application that keeps sending counted commands in the background, and runs the call named on each line of its input. */
@@ -78,7 +79,9 @@ async function oldCluster(context, first = OLD) {
     ask,
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     switched: () =>
-      until(async () => (await ask('a', 'version')) === 6 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
+      until(async () => (await ask('a', 'version')) === MAX_CLUSTER_VERSION || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(
+        check,
+      ),
     /** Restarts a member on `release`. Member b is killed to make it replay its log. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
       if (id !== 'b') await ask(id, 'close')
@@ -190,9 +193,9 @@ test('commands do not compute with a field that 0.5.0 has withheld, or whose typ
 for (const { name, release, snapshots } of [
   { name: '0.2.0', release: OLD, snapshots: {} },
   { name: '0.2.0', release: OLD, snapshots: { maxLogBytes: 1000, trailingEntries: 0 } },
-  ...LATER.map((each) => ({ ...each, snapshots: {} })),
+  ...LATER.filter(({ version }) => version < MAX_CLUSTER_VERSION).map((each) => ({ ...each, snapshots: {} })),
 ]) {
-  test(`${name} refuses a directory at cluster version 6, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
+  test(`${name} refuses a directory at a newer version, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
     const { directory, members } = await appDirectory(context)
     const commands = { add: (/** @type {{ n: number }} */ state, /** @type {string} */ text) => ++Object.assign(state, { text }).n }
     const options = { id: 'a', members: { a: members.a }, dataDir: join(directory, 'a'), snapshots, initial: { n: 0 }, commands }

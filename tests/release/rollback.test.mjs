@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
+import { MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { connect } from 'balsa'
 import { BALSAD, until } from '../support/local-cluster.mjs'
 import { clusterVersionOf, releasedBuild, UPGRADED_RELEASES } from './released-build.mjs'
@@ -59,6 +60,11 @@ for (const release of UPGRADED_RELEASES) {
     await cluster.stop(member, 60_000)
     const before = checksums(member.dataDir)
     await cluster.start(Object.assign(member, old))
+    if (clusterVersionOf(release) === MAX_CLUSTER_VERSION) {
+      // This build adds no cluster version, so the release must still open the directory.
+      await cluster.ready(member)
+      return use({ compacts: false })
+    }
     await until(() => member.child === null, { what: `${release} to refuse the directory` })
     const refusal = release === '0.1.0' ? /CORRUPT/ : /NEWER_VERSION/
     await until(async () => refusal.test(await cluster.logTail(member, 5)), { what: `${refusal} in the log` })

@@ -1,6 +1,7 @@
 /** Follows docs/upgrading.md on real members of each release, and checks that old and new clients lose no write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { connect } from 'balsa'
 import { BALSAD, until } from '../support/local-cluster.mjs'
 import { oldClusterUnderWrites } from './old-cluster.mjs'
@@ -26,7 +27,8 @@ for (const name of UPGRADED_RELEASES) {
     await lead(a)
 
     for (const member of cluster.members) await restart(member, BALSAD)
-    for (const member of cluster.members) await until(async () => (await version(member)) === 7, { what: 'cluster version 7' })
+    for (const member of cluster.members)
+      await until(async () => (await version(member)) === MAX_CLUSTER_VERSION, { what: 'the newest cluster version' })
     await writes()
     await verify()
   })

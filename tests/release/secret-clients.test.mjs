@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import * as current from 'balsa'
 import { appDirectory } from '../process/apps.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { releasedBuild, releasesSince } from './released-build.mjs'
 
 /** @type {typeof current} */
 const released = await import(pathToFileURL(releasedBuild('0.4.0').index).href)
@@ -54,3 +54,28 @@ test('windows, channels and the time left work through a 0.5.0 member', { timeou
     await member.close()
   }
 })
+
+for (const release of releasesSince('0.6.0')) {
+  for (const memberIsOld of [true, false]) {
+    test(`a ${memberIsOld ? 'member' : 'client'} of ${release} shares channels and windows with this build`, async (context) => {
+      /** @type {typeof current} */
+      const previous = await import(pathToFileURL(releasedBuild(release).index).href)
+      const { directory, members: all } = await appDirectory(context)
+      const access = { members: { a: all.a }, secret: 's'.repeat(32), deadlineMs: 60_000 }
+      const member = await (memberIsOld ? previous : current).openStore({ ...access, dataDir: join(directory, 'a'), id: 'a' })
+      const client = await (memberIsOld ? current : previous).connect(access)
+      try {
+        const apps = [member.namespace('app/'), client.namespace('app/')]
+        const subscriptions = await Promise.all(apps.map((app) => app.channel('c').subscribe({ signal: AbortSignal.timeout(60_000) })))
+        for (const [at, app] of apps.entries()) {
+          assert.equal((await app.increment('n', 1, { windowMs: 3_600_000 })).value, at + 1)
+          await app.channel('c').publish({ at })
+          for (const messages of subscriptions) assert.deepEqual((await messages.next()).value, { at })
+        }
+      } finally {
+        await client.close()
+        await member.close()
+      }
+    })
+  }
+}

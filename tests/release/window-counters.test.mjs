@@ -4,12 +4,13 @@ import { test } from 'node:test'
 import { Client } from 'balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom } from 'balsa/host'
 import { BALSAD, until } from '../support/local-cluster.mjs'
-import { RELEASES, releasedBuild } from './released-build.mjs'
+import { releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 
 const windowMs = 3_600_000
 
-for (const name of [RELEASES[0], RELEASES.at(-1)]) {
+// The first and the last release that lack the command.
+for (const name of ['0.1.0', '0.5.0']) {
   test(`${name}: a first call with windowMs counts once, whichever release leads`, { timeout: 180_000 }, async (t) => {
     const cluster = await startCluster(t, {
       program: releasedBuild(name).balsad,
