@@ -42,7 +42,7 @@ const WAITERS: Record<string, (store: Store) => unknown> = {
   watch: (store) => store.startWatch('key'),
   subscription: (store) => store.channel('news').subscribe(),
   mirror: (store) => store.mirror({ prefix: 'key' }),
-  leader: (store) => store.lead('boss', ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve))),
+  leader: (store) => store.lead('boss', ({ signal }) => new Promise<void>((resolve) => signal.addEventListener('abort', resolve))),
 }
 
 describe('a client that the members reject', () => {

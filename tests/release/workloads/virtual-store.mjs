@@ -117,7 +117,7 @@ export class VirtualStore {
       serve: (replica) => ({
         machine,
         service: new service.MemberService({ ...ports, replica, machine, clusterId: identity.clusterId }),
-        changeMembership: replica.changeMembership.bind(replica),
+        changeMembership: () => Promise.reject(new Error('no workload changes the membership')),
       }),
     })
   }
