@@ -5,7 +5,6 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { replicate } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
@@ -21,6 +20,8 @@ const LATER = releasesSince('0.3.0').map((name) => ({
   release: pathToFileURL(releasedBuild(name).index).href,
 }))
 const NEW = 'balsa'
+/** The newest cluster version with a rule for `replicate`. An upgraded cluster need not go beyond it. */
+const SCHEMA_VERSION = 6
 
 /** An application that keeps sending counted commands in the background, and runs the call named on each line of its input. */
 const PROGRAM = `
@@ -79,9 +80,7 @@ async function oldCluster(context, first = OLD) {
     ask,
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     switched: () =>
-      until(async () => (await ask('a', 'version')) === MAX_CLUSTER_VERSION || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(
-        check,
-      ),
+      until(async () => (await ask('a', 'version')) >= SCHEMA_VERSION || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
     /** Restarts a member on `release`. Member b is killed to make it replay its log. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
       if (id !== 'b') await ask(id, 'close')
@@ -193,7 +192,7 @@ test('commands do not compute with a field that 0.5.0 has withheld, or whose typ
 for (const { name, release, snapshots } of [
   { name: '0.2.0', release: OLD, snapshots: {} },
   { name: '0.2.0', release: OLD, snapshots: { maxLogBytes: 1000, trailingEntries: 0 } },
-  ...LATER.filter(({ version }) => version < MAX_CLUSTER_VERSION).map((each) => ({ ...each, snapshots: {} })),
+  ...LATER.filter(({ version }) => version < SCHEMA_VERSION).map((each) => ({ ...each, snapshots: {} })),
 ]) {
   test(`${name} refuses a directory at a newer version, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
     const { directory, members } = await appDirectory(context)
