@@ -73,23 +73,31 @@ for (const kind of ['embedded', 'balsa', 'etcd']) {
   })
 }
 
+test('runs the examples of socket-io.md', async (t) => {
+  const { api } = await library(t)
+  const store = await api.openStore({ dataDir: newDirectory() })
+  const { io } = await evaluate(`${codeOf('docs/socket-io.md', 'js')}\nexport { io }`, { store, httpServer: createServer() })
+  t.after(() => io.close())
+  assert.deepEqual(await io.fetchSockets(), [])
+  assert.equal((await store.range({ prefix: 'socket.io/servers/' })).count, 1)
+})
+
 test('runs the examples of adapters.md', async (t) => {
   const { api } = await library(t)
   const [store, secret] = [await api.openStore({ dataDir: newDirectory() }), 's'.repeat(32)]
   const { express, fastify } = await evaluate(`export const [express, fastify] = [require('express'), require('fastify')()]`)
   const app = express()
   const httpServer = createServer(app)
-  const { io } = await evaluate(`${codeOf('docs/adapters.md', 'js')}\nexport { io }`, { store, secret, app, fastify, httpServer })
-  t.after(() => io.close())
+  await evaluate(codeOf('docs/adapters.md', 'js'), { store, secret, app, fastify })
+  t.after(() => httpServer.close())
   app.get('/', (/** @type {any} */ request, /** @type {any} */ response) => response.json((request.session.user = 'ann')))
   fastify.get('/', (/** @type {any} */ request) => (request.session.user = 'bob'))
   await once(httpServer.listen(0, '127.0.0.1'), 'listening')
   const { port } = /** @type {import('node:net').AddressInfo} */ (httpServer.address())
   await (await fetch(`http://127.0.0.1:${port}`, { headers: { connection: 'close' } })).text()
   await fastify.inject('/')
-  assert.deepEqual(await io.fetchSockets(), [])
   const countOf = async (/** @type {string} */ prefix) => (await store.range({ prefix })).count
-  assert.deepEqual(await Promise.all(['sessions/', 'rate-limit/', 'socket.io/servers/'].map(countOf)), [2, 2, 1])
+  assert.deepEqual(await Promise.all(['sessions/', 'rate-limit/'].map(countOf)), [2, 2])
 })
 
 test('runs the examples of second-process.md, on a directory that a single node has used', async (t) => {

@@ -21,7 +21,7 @@ const textOf = (key: unknown): string => String(key)
 
 /**
  * A store for express-rate-limit. Give each limiter its own, with its own `prefix`. A request costs one write.
- * @throws INVALID if `store` is not an open store or a namespace, or for bad options.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
  */
 export class ExpressRateLimitStore {
   /** Lets express-rate-limit detect two limiters that count one request under the same key. */
@@ -29,7 +29,7 @@ export class ExpressRateLimitStore {
   readonly #counters: HitCounters
   #windowMs = 60_000
 
-  constructor(store: Namespace, options: RateLimitStoreOptions = {}) {
+  constructor(store: Namespace | PromiseLike<Namespace>, options: RateLimitStoreOptions = {}) {
     this.#counters = new HitCounters('ExpressRateLimitStore', store, options)
     this.prefix = this.#counters.prefix
   }

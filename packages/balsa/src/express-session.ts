@@ -11,12 +11,12 @@ const CLEARED_AT_ONCE = 1000
 
 /**
  * A store for express-session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
- * @throws INVALID if `store` is not an open store or a namespace, or for bad options.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
  */
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
 
-  constructor(store: Namespace, options: SessionStoreOptions = {}) {
+  constructor(store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions = {}) {
     super()
     this.#sessions = new Sessions('ExpressSessionStore', store, options)
   }

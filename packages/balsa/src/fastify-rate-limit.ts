@@ -72,9 +72,14 @@ class LimitStore implements FastifyRateLimitStore {
 
 /**
  * Returns the `store` option for @fastify/rate-limit. A request costs one write, and a second one if it extends the window.
- * @throws INVALID if `store` is not an open store or a namespace, or for bad options.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
  */
-export function fastifyRateLimitStore(store: Namespace, options: RateLimitStoreOptions = {}): new (limit: object) => FastifyRateLimitStore {
+export function fastifyRateLimitStore(
+  store: Namespace | PromiseLike<Namespace>,
+  options: RateLimitStoreOptions = {},
+): new (
+  limit: object,
+) => FastifyRateLimitStore {
   const counters = new HitCounters('fastifyRateLimitStore', store, options)
   return class extends LimitStore {
     constructor(limit: object) {

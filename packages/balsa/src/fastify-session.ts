@@ -19,12 +19,12 @@ const startOf = (generation: string): string => `{"__fastifySessionMetadata":{"g
 
 /**
  * A store for @fastify/session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
- * @throws INVALID if `store` is not an open store or a namespace, or for bad options.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
  */
 export class FastifySessionStore {
   readonly #sessions: Sessions
 
-  constructor(store: Namespace, options: SessionStoreOptions = {}) {
+  constructor(store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions = {}) {
     this.#sessions = new Sessions('FastifySessionStore', store, options)
   }
 

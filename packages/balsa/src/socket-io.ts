@@ -17,9 +17,12 @@ export interface SocketAdapterOptions {
 /**
  * Returns the argument for `io.adapter()`, which connects the Socket.IO servers that share the store. The store stays yours to close.
  * An adapter emits `error` if it could not publish an event or has missed some, and warns if there is no listener.
- * @throws INVALID if `store` is not an open store or a namespace, or for bad options.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
  */
-export function createAdapter(store: Namespace, options: SocketAdapterOptions = {}): (namespace: { readonly name: string }) => Adapter {
+export function createAdapter(
+  store: Namespace | PromiseLike<Namespace>,
+  options: SocketAdapterOptions = {},
+): (namespace: { readonly name: string }) => Adapter {
   checkOptions('createAdapter', options, { prefix: 'string', heartbeatInterval: 'number', heartbeatTimeout: 'number' })
   const { prefix = 'socket.io/', heartbeatInterval = 5000, heartbeatTimeout = 10_000 } = options
   if (!(heartbeatInterval >= 1 && heartbeatTimeout > heartbeatInterval && heartbeatTimeout < 2 ** 31))

@@ -2,13 +2,28 @@
 import { createHash } from 'node:crypto'
 import { MAX_LEASE_TTL_MS, type Namespace } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
+import { type AdapterStore, lineFor, promisedNamespace, type WhenOpen } from './promised-store.js'
 
 const MAX_PLAIN_LENGTH = 256
 
-/** Returns the adapter's own part of the store. */
-export function adapterNamespace(adapter: string, store: Namespace, prefix: string): Namespace {
-  if (typeof store?.namespace === 'function') return store.namespace(prefix)
-  throw new BalsaError('INVALID', `${adapter}: the first argument must be an open store`, { hint: 'Await openStore() or connect() first.' })
+/** One line for each promise, so that calls keep their order across adapters. */
+const lines = new WeakMap<PromiseLike<Namespace>, WhenOpen>()
+
+const isPromise = (store: unknown): store is PromiseLike<Namespace> => typeof (store as PromiseLike<unknown> | null)?.then === 'function'
+
+function checkStore(subject: string, store: Namespace): Namespace {
+  if (typeof store?.namespace === 'function') return store
+  throw new BalsaError('INVALID', `${subject} must be an open store, or the promise of one`, {
+    hint: 'Pass the result of openStore() or connect().',
+  })
+}
+
+/** Returns the adapter's own part of the store. If a promised store fails to open, every call rejects with its error. */
+export function adapterNamespace(adapter: string, store: Namespace | PromiseLike<Namespace>, prefix: string): AdapterStore {
+  if (!isPromise(store)) return checkStore(`${adapter}: the first argument`, store).namespace(prefix)
+  const line = lines.get(store) ?? lineFor(store, (given) => checkStore("an adapter's first argument", given))
+  lines.set(store, line)
+  return promisedNamespace(line, prefix)
 }
 
 export const digestOf = (text: string): string => createHash('sha256').update(text, 'utf16le').digest('base64url')

@@ -1,7 +1,5 @@
 /** Runs each adapter under its framework, on `testStore`. `npm run compat -- redis` compares them with their counterparts on a cluster. */
-import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import cookie from '@fastify/cookie'
 import fastifyRateLimit from '@fastify/rate-limit'
 import fastifySession from '@fastify/session'
@@ -9,30 +7,16 @@ import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import session, { type SessionData } from 'express-session'
 import fastify from 'fastify'
-import { Server } from 'socket.io'
-import { io as connectSocket } from 'socket.io-client'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { ExpressRateLimitStore } from '../express-rate-limit.js'
 import { ExpressSessionStore } from '../express-session.js'
 import { fastifyRateLimitStore } from '../fastify-rate-limit.js'
 import { FastifySessionStore } from '../fastify-session.js'
-import { createAdapter } from '../socket-io.js'
-import { type TestStore, testStore } from '../test-store/test-store.js'
+import type { TestStore } from '../test-store/test-store.js'
+import { listen, openStore } from './adapters.test-support.js'
 
 const secret = 's'.repeat(32)
 const HOUR_MS = 3_600_000
-
-async function openStore(): Promise<TestStore> {
-  const store = await testStore()
-  onTestFinished(() => store.close())
-  return store
-}
-
-async function listen(server: ReturnType<typeof createServer>): Promise<string> {
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => server.close().closeAllConnections())
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-}
 
 it('express-rate-limit reports the time left, and starts a new window after a late refund', async () => {
   const store = await openStore()
@@ -134,61 +118,12 @@ it('@fastify/session saves a busy session without conflicts, and takes over one 
   expect(await sessions.get('id')).toEqual(of('one'))
 })
 
-async function socketServer(store: TestStore) {
-  const http = createServer()
-  const io = new Server(http, { adapter: createAdapter(store) })
-  onTestFinished(() => io.of('/').adapter.close())
-  const client = connectSocket(await listen(http), { transports: ['websocket'], forceNew: true, reconnection: false })
-  onTestFinished(() => void client.close())
-  const events: unknown[] = []
-  client.on('news', (news: unknown) => events.push(news)).on('ask', (reply: (id: unknown) => void) => reply(client.id))
-  await new Promise<void>((resolve) => client.once('connect', resolve))
-  return { io, client, events }
-}
-
-it('Socket.IO servers share events, rooms and acknowledgements, and leave no key behind', async () => {
-  const store = await openStore()
-  const [a, b] = [await socketServer(store), await socketServer(store)]
-  const ids = new Set([a.client.id, b.client.id])
-  await vi.waitFor(async () => expect(new Set((await b.io.fetchSockets()).map(({ id }) => id))).toEqual(ids), 20_000)
-  expect(new Set(await a.io.timeout(20_000).emitWithAck('ask'))).toEqual(ids)
-  a.io.socketsJoin('room')
-  a.io.to('room').emit('news', { bytes: Buffer.from([0, 255]) })
-  a.io.emit('news', 'bye')
-  a.io.disconnectSockets()
-  for (const { events } of [a, b]) await vi.waitFor(() => expect(events).toEqual([{ bytes: Buffer.from([0, 255]) }, 'bye']), 20_000)
-  for (const { io } of [a, b]) await io.close()
-  await store.advance(1000)
-  expect((await store.range({ prefix: '' })).count).toBe(0)
-})
-
-it('a new Socket.IO server finds the sockets of the others at once', async () => {
-  const store = await openStore()
-  const { io, client } = await socketServer(store)
-  await io.fetchSockets()
-  const late = new Server({ adapter: createAdapter(store) })
-  onTestFinished(() => late.of('/').adapter.close())
-  expect((await late.fetchSockets()).map(({ id }) => id)).toEqual([client.id])
-})
-
-it('a Socket.IO adapter reports an event that it cannot publish, and serves its own sockets without the store', async () => {
-  const store = await openStore()
-  const { io, events } = await socketServer(store)
-  const failed = once(io.of('/').adapter, 'error')
-  io.to('nobody').emit('news', 'x'.repeat(3_000_000))
-  expect(await failed).toMatchObject([{ code: 'TOO_LARGE' }])
-  await store.close()
-  io.emit('news', 'local')
-  await vi.waitFor(() => expect(events).toEqual(['local']), 20_000)
-  await expect(io.fetchSockets()).rejects.toMatchObject({ code: 'STOPPED' })
-})
-
-it('refuses a store that is still opening, and unknown options', async () => {
+it('refuses what is no store, and unknown options', async () => {
   const store = await openStore()
   const classes = [ExpressSessionStore, ExpressRateLimitStore, FastifySessionStore]
   const factories = classes.map((Class) => (given: TestStore, options?: object) => new Class(given, options))
-  for (const create of [...factories, createAdapter, fastifyRateLimitStore]) {
-    expect(() => create(Promise.resolve(store) as never)).toThrow('open store')
+  for (const create of [...factories, fastifyRateLimitStore]) {
+    expect(() => create({} as never)).toThrow('open store')
     expect(() => create(store, { prefx: '' } as object)).toThrow('did you mean prefix')
   }
 })

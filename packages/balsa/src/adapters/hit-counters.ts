@@ -2,6 +2,7 @@
 import type { Namespace, WithTtl } from '@balsa/kv'
 import { checkOptions } from '@balsa/raft'
 import { adapterNamespace, keyOf, toTtlMs } from './adapter-store.js'
+import type { AdapterStore } from './promised-store.js'
 
 /** Options of the rate limit stores. */
 export interface RateLimitStoreOptions {
@@ -11,9 +12,9 @@ export interface RateLimitStoreOptions {
 
 export class HitCounters {
   readonly prefix: string
-  readonly #keys: Namespace
+  readonly #keys: AdapterStore
 
-  constructor(adapter: string, store: Namespace, options: RateLimitStoreOptions) {
+  constructor(adapter: string, store: Namespace | PromiseLike<Namespace>, options: RateLimitStoreOptions) {
     checkOptions(adapter, options, { prefix: 'string' })
     this.prefix = options.prefix ?? 'rate-limit/'
     this.#keys = adapterNamespace(adapter, store, this.prefix)

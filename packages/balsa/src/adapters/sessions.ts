@@ -2,6 +2,7 @@
 import type { Namespace } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
 import { adapterNamespace, toTtlMs } from './adapter-store.js'
+import type { AdapterStore } from './promised-store.js'
 
 const DAY_MS = 86_400_000
 
@@ -20,10 +21,10 @@ export interface StoredSession {
 }
 
 export class Sessions {
-  readonly keys: Namespace
+  readonly keys: AdapterStore
   readonly #defaultTtlMs: number
 
-  constructor(adapter: string, store: Namespace, options: SessionStoreOptions) {
+  constructor(adapter: string, store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions) {
     checkOptions(adapter, options, { prefix: 'string', ttlMs: 'number' })
     const { prefix = 'sessions/', ttlMs = DAY_MS } = options
     if (!(ttlMs > 0)) throw new BalsaError('INVALID', `${adapter}: ttlMs must be greater than 0, not ${ttlMs}`)

@@ -5,7 +5,7 @@
  * own sockets alone. Each adapter therefore also keeps an expiring key, and reads those keys before a request to all servers.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Namespace, Watch } from '@balsa/kv'
+import type { Watch } from '@balsa/kv'
 import { BalsaError, messageOf } from '@balsa/raft'
 import {
   Adapter,
@@ -18,6 +18,7 @@ import {
 } from 'socket.io-adapter'
 import { digestOf, keyOf, toTtlMs } from './adapter-store.js'
 import { pack, unpack } from './binary-json.js'
+import type { AdapterStore } from './promised-store.js'
 
 const RETRY_MS = 1000
 
@@ -35,8 +36,8 @@ const encoded = ({ rooms, except = new Set(), flags = {} }: BroadcastOptions) =>
 const isStopped = (error: unknown): boolean => error instanceof BalsaError && error.code === 'STOPPED'
 
 export class SocketAdapter extends ClusterAdapterWithHeartbeat {
-  readonly #store: Namespace
-  readonly #servers: Namespace
+  readonly #store: AdapterStore
+  readonly #servers: AdapterStore
   readonly #name: string
   readonly #heartbeats: Heartbeats
   readonly #closing = new AbortController()
@@ -47,7 +48,7 @@ export class SocketAdapter extends ClusterAdapterWithHeartbeat {
   #listed: ReadonlySet<string> = new Set()
   #hasWarned = false
 
-  constructor(namespace: { readonly name: string }, store: Namespace, heartbeats: Heartbeats) {
+  constructor(namespace: { readonly name: string }, store: AdapterStore, heartbeats: Heartbeats) {
     super(namespace, heartbeats)
     this.#store = store
     this.#name = namespace.name
