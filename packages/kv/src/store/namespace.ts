@@ -10,6 +10,7 @@ import { mapIterable, mapWatch } from '../api/convenience/map-iterable.js'
 import { channelOf } from '../api/convenience/channel.js'
 import type { IncrementOptions, Namespace } from '../api/convenience/types.js'
 import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-attempt.js'
+import { closeTasksOf, withCloseTasks } from './close-tasks.js'
 
 /** What a store shares with all its namespaces. */
 interface Shared {
@@ -78,7 +79,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     channel: (channelName, parse) => channelOf(view, channelName, parse),
     json: (parse) => jsonStore(view, parse),
   }
-  return view
+  return withCloseTasks(view, closeTasksOf(store))
 }
 
 function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {

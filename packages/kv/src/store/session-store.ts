@@ -43,6 +43,7 @@ import { Counters } from '../api/convenience/counters.js'
 import { getWithTtl } from '../api/convenience/time-left.js'
 import { getMany } from '../api/convenience/get-many.js'
 import { jsonStore } from '../api/convenience/json-store.js'
+import { type CloseTask, withCloseTasks } from './close-tasks.js'
 import { namespaceOf } from './namespace.js'
 import type {
   Channel,
@@ -134,6 +135,7 @@ export class SessionStore implements Store {
   readonly #updates: Updates
   readonly #counters: Counters
   readonly #mirrors: Mirrors
+  readonly #closeTasks = new Set<CloseTask>()
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
   #failure: BalsaError | null = null
@@ -189,6 +191,7 @@ export class SessionStore implements Store {
     this.queue = jobs.queue.bind(jobs)
     this.cron = jobs.cron.bind(jobs)
     this.#coordinator = new Coordinator({ ...this.#convenience, suspensions })
+    withCloseTasks(this, this.#closeTasks)
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 
@@ -464,6 +467,7 @@ export class SessionStore implements Store {
     const { clock, backend } = this.#environment
     const handingBack = this.#jobs.close()
     if (handingBack !== null) await handingBack
+    if (this.#closeTasks.size > 0) await Promise.allSettled([...this.#closeTasks].map((task) => task()))
     this.#state = 'closing'
     this.#mirrors.close()
     this.#watches.endAll(null)
