@@ -37,6 +37,18 @@ async function list(keyv) {
 }
 
 for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
+  test(`${name}: reads see bulk writes that are not awaited`, async (t) => {
+    const keyv = (await setUp(t)).open(Keyv, 's')
+    for (const length of [2, 200]) {
+      const keys = Array.from({ length }, (_, at) => `k${at}`)
+      const read = () => Promise.all([keyv.has(keys.at(-1)), keyv.hasMany(keys.slice(-1)), list(keyv).then((all) => all.length)])
+      void keyv.setMany(keys.map((key) => ({ key, value: 1 })))
+      assert.deepEqual(await read(), [true, [true], length])
+      void keyv.deleteMany(keys)
+      assert.deepEqual(await read(), [false, [false], 0])
+    }
+  })
+
   test(`${name}: keeps the key layout, and supports bulk calls and expiry`, async (t) => {
     const { store, keys, open } = await setUp(t)
     const keyv = open(Keyv, 's')

@@ -1,8 +1,12 @@
 import { EventEmitter } from 'node:events'
+import timers from 'node:timers/promises'
 import type { Namespace } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
+import { AdapterCalls, type Prepared } from './adapters/adapter-calls.js'
+import { whenOpenIn } from './adapters/adapter-store.js'
 import { classUnderConstruction, isCalledBy } from './keyv/call-stack.js'
-import { Entries, inBatches } from './keyv/entries.js'
+import { EarlyReads } from './keyv/early-reads.js'
+import { CONCURRENT_CALLS, Entries, inBatches } from './keyv/entries.js'
 import { areasOf, sharedAreasOf, splitBridged } from './keyv/layout.js'
 import { collectMisplaced, evictMisplaced, markIfUnprefixed, markUnprefixed } from './keyv/misplaced.js'
 
@@ -12,24 +16,20 @@ export interface KeyvBalsaOptions {
   readonly prefix?: string
 }
 
+// Read now, so that the fake timers of an application's tests do not replace it.
+const { setImmediate } = timers
+
 const OWN_ADAPTER = 'Give each Keyv instance its own `new KeyvBalsa(store)`. The adapters can share the store.'
 
-/** Runs `work` once per namespace and caches the promise. A failure is not cached, so the next call tries again. */
-function once(started: Map<string, Promise<void>>, namespace: string, work: () => Promise<void>): Promise<void> {
-  const running =
-    started.get(namespace) ??
-    work().catch((error: unknown) => {
-      started.delete(namespace)
-      throw error
-    })
-  started.set(namespace, running)
-  return running
-}
+/** Returns the entries of a namespace, or throws if the store could not be prepared for it. */
+type EntriesIn = (root: Namespace) => Entries
+
+type Write = (root: Namespace) => Promise<boolean>
 
 /**
  * A storage adapter for Keyv 5 and 6. Give each Keyv instance its own adapter; they can all share one store.
  * The store stays yours: `keyv.disconnect()` does not close it.
- * @throws INVALID if `store` is not the result of `openStore`, `connect` or `namespace`.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one.
  * @example
  * import Keyv from 'keyv'
  * import { KeyvBalsa } from 'balsa/keyv'
@@ -38,7 +38,8 @@ function once(started: Map<string, Promise<void>>, namespace: string, work: () =
  * await cache.set('ann', { admin: true }, 60_000)
  */
 export class KeyvBalsa extends EventEmitter {
-  readonly #root: Namespace
+  readonly #calls: AdapterCalls
+  readonly #earlyReads = new EarlyReads()
   #opts = { dialect: 'etcd', url: '' }
   #namespace: string | undefined = undefined
   /** The major version of the first Keyv instance that attached to this adapter. */
@@ -52,17 +53,11 @@ export class KeyvBalsa extends EventEmitter {
   readonly #shared = new Set<string>()
   /** The name of Keyv 6's bridge class, a wrapper through which every instance except the first calls the adapter. */
   #bridge: string | null = null
-  readonly #collected = new Map<string, Promise<void>>()
-  readonly #marked = new Map<string, Promise<void>>()
 
-  constructor(store: Namespace, options: KeyvBalsaOptions = {}) {
+  constructor(store: Namespace | PromiseLike<Namespace>, options: KeyvBalsaOptions = {}) {
     super()
     checkOptions('KeyvBalsa', options, { prefix: 'string' })
-    if (typeof store?.namespace !== 'function')
-      throw new BalsaError('INVALID', 'KeyvBalsa: the first argument must be an open store', {
-        hint: 'Await openStore() or connect() first.',
-      })
-    this.#root = store.namespace(options.prefix ?? 'keyv/')
+    this.#calls = new AdapterCalls(whenOpenIn('KeyvBalsa', store, options.prefix ?? 'keyv/'))
     this.on('newListener', (event) => {
       if (event !== 'error') return
       if (this.#attaching?.step === 'probed') this.#attachKeyv6()
@@ -124,8 +119,13 @@ export class KeyvBalsa extends EventEmitter {
       has: async (key: string) => (await this.get(key)) !== undefined,
       hasMany: async (keys: string[]) => (await this.getMany(keys)).map((value) => value !== undefined),
       setMany: async (entries: { key: string; value: string; expires?: number }[]) =>
-        inBatches(entries, ({ key, value, expires }) => this.set(key, value, expires)),
-      deleteMany: async (keys: string[]) => inBatches(keys, (key) => this.delete(key)),
+        entries.length <= CONCURRENT_CALLS
+          ? Promise.all(entries.map(({ key, value, expires }) => this.set(key, value, expires)))
+          : this.#writeInBatches(entries.map(({ key, value, expires }) => this.#setOf(key, value, expires ?? 0, false))),
+      deleteMany: async (keys: string[]) =>
+        keys.length <= CONCURRENT_CALLS
+          ? Promise.all(keys.map((key) => this.delete(key)))
+          : this.#writeInBatches(keys.map((key) => this.#deleteOf(key, false))),
     }
     // Keyv 6 requires these methods. Hide them from Keyv 5, which would trust `has` instead of checking the exact expiry time. Hide them
     // from Keyv 6's bridge too, which would otherwise not add its namespace to the keys.
@@ -149,21 +149,53 @@ export class KeyvBalsa extends EventEmitter {
     return isBridged ? splitBridged(String(key), namespace) : { namespace, key }
   }
 
-  async #entries(namespace: string): Promise<Entries> {
-    if (this.#shared.size > 0) return new Entries(this.#root, sharedAreasOf(namespace, this.#shared))
-    if (namespace !== '') await once(this.#collected, namespace, () => collectMisplaced(this.#root, namespace))
-    return new Entries(this.#root, areasOf(namespace, this.#major ?? 5))
+  #entries(namespace: string): EntriesIn {
+    if (this.#shared.size > 0) return (root) => new Entries(root, sharedAreasOf(namespace, this.#shared))
+    const requireCollected =
+      namespace === '' ? null : this.#calls.prepare(`collect ${namespace}`, (root) => collectMisplaced(root, namespace))
+    return (root) => {
+      requireCollected?.()
+      return new Entries(root, areasOf(namespace, this.#major ?? 5))
+    }
   }
 
   /**
    * Call this before writing `key`. If the namespace's keys lack Keyv 5's `NS:` prefix, it records that in the store. Otherwise
    * `collectMisplaced` could mistake a key such as `a:b` for an entry of namespace `a`, and move it there.
    */
-  async #mark(namespace: string, key: string): Promise<void> {
-    if (namespace === '' || this.#shared.size > 0) return
-    if (this.#major === 6) await once(this.#marked, namespace, () => markIfUnprefixed(this.#root, namespace))
-    else if (key.includes(':') && !key.startsWith(`${namespace}:`))
-      await once(this.#marked, namespace, () => markUnprefixed(this.#root, namespace))
+  #mark(namespace: string, key: string): Prepared<void> | null {
+    if (namespace === '' || this.#shared.size > 0) return null
+    if (this.#major === 6) return this.#calls.prepare(`mark ${namespace}`, (root) => markIfUnprefixed(root, namespace))
+    if (!key.includes(':') || key.startsWith(`${namespace}:`)) return null
+    return this.#calls.prepare(`mark ${namespace}`, (root) => markUnprefixed(root, namespace))
+  }
+
+  #setOf(key: string, value: string, expiry: number, isBridged: boolean): Write {
+    const place = this.#locate(key, isBridged)
+    const entriesIn = this.#entries(place.namespace)
+    const requireMarked = this.#mark(place.namespace, String(place.key))
+    this.#earlyReads.noteSet(String(place.key))
+    return async (root) => {
+      requireMarked?.()
+      const ttlMs = Math.max(1, Math.ceil(this.#major === 6 && !isBridged ? expiry - Date.now() : expiry))
+      await entriesIn(root).put(place.key, value, expiry === 0 || !Number.isFinite(expiry) ? {} : { ttlMs })
+      return true
+    }
+  }
+
+  #deleteOf(key: string, isBridged: boolean): Write {
+    const place = this.#locate(key, isBridged)
+    const entriesIn = this.#entries(place.namespace)
+    return async (root) => entriesIn(root).delete(place.key)
+  }
+
+  #writeInBatches(writes: readonly Write[]): Promise<boolean[]> {
+    return this.#calls.alone((root) => inBatches(writes, (write) => write(root)))
+  }
+
+  #read(namespace: string, keys: string[]): ReturnType<Entries['get']> {
+    const entriesIn = this.#entries(namespace)
+    return this.#earlyReads.run(keys.map(String), () => this.#calls.run((root) => entriesIn(root).get(keys)))
   }
 
   /** Returns the serialized value, or undefined if there is none. */
@@ -175,10 +207,9 @@ export class KeyvBalsa extends EventEmitter {
   async getMany<Value = string>(keys: string[]): Promise<(Value | undefined)[]> {
     const isBridged = this.#isBridged()
     const places = keys.map((key) => this.#locate(key, isBridged))
-    const read = async (namespace: string, names: string[]) => (await this.#entries(namespace)).get(names)
     const found = isBridged
-      ? (await inBatches(places, ({ namespace, key }) => read(namespace, [key]))).flat()
-      : await read(this.#namespace ?? '', keys)
+      ? (await inBatches(places, ({ namespace, key }) => this.#read(namespace, [key]))).flat()
+      : await this.#read(this.#namespace ?? '', keys)
     return found.map((entry) => entry?.text() as Value | undefined)
   }
 
@@ -187,19 +218,12 @@ export class KeyvBalsa extends EventEmitter {
    * in the value and checks it on every read. The key's TTL frees the space.
    */
   async set(key: string, value: string, expiry: number = 0): Promise<boolean> {
-    const isBridged = this.#isBridged()
-    const place = this.#locate(key, isBridged)
-    const entries = await this.#entries(place.namespace)
-    await this.#mark(place.namespace, String(place.key))
-    const ttlMs = Math.max(1, Math.ceil(this.#major === 6 && !isBridged ? expiry - Date.now() : expiry))
-    await entries.put(place.key, value, expiry === 0 || !Number.isFinite(expiry) ? {} : { ttlMs })
-    return true
+    return this.#calls.run(this.#setOf(key, value, expiry, this.#isBridged()))
   }
 
   /** Deletes an entry, and returns whether it existed. */
   async delete(key: string): Promise<boolean> {
-    const place = this.#locate(key, this.#isBridged())
-    return (await this.#entries(place.namespace)).delete(place.key)
+    return this.#calls.run(this.#deleteOf(key, this.#isBridged()))
   }
 
   /**
@@ -213,9 +237,12 @@ export class KeyvBalsa extends EventEmitter {
       })
     // Keyv 6's bridge calls clear() only for an instance without a namespace.
     const namespace = this.#isBridged() ? '' : (this.#namespace ?? '')
-    const entries = await this.#entries(namespace)
-    if (namespace !== '') await evictMisplaced(this.#root, namespace)
-    await entries.clear()
+    const entriesIn = this.#entries(namespace)
+    await this.#calls.alone(async (root) => {
+      const entries = entriesIn(root)
+      if (namespace !== '') await evictMisplaced(root, namespace)
+      await entries.clear()
+    })
   }
 
   /** Lists the keys and serialized values of this adapter's namespace. Keyv passes the argument. */
@@ -234,6 +261,10 @@ export class KeyvBalsa extends EventEmitter {
   }
 
   async *#list(namespace: string, prefix: string): AsyncGenerator<[string, string], void> {
-    for await (const [key, value] of (await this.#entries(namespace)).list()) yield [prefix + key, value]
+    // Let the sets arrive that Keyv is still serializing.
+    await setImmediate()
+    const entriesIn = this.#entries(namespace)
+    const entries = await this.#calls.run((root) => Promise.resolve(entriesIn(root)))
+    for await (const [key, value] of entries.list()) yield [prefix + key, value]
   }
 }

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { MAX_LEASE_TTL_MS, type Namespace } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { type AdapterStore, lineFor, promisedNamespace, type WhenOpen } from './promised-store.js'
+import { type AdapterStore, inNamespace, lineFor, promisedNamespace, type WhenOpen } from './promised-store.js'
 
 const MAX_PLAIN_LENGTH = 256
 
@@ -18,12 +18,23 @@ function checkStore(subject: string, store: Namespace): Namespace {
   })
 }
 
+function lineOf(opening: PromiseLike<Namespace>): WhenOpen {
+  const line = lines.get(opening) ?? lineFor(opening, (given) => checkStore("an adapter's first argument", given))
+  lines.set(opening, line)
+  return line
+}
+
 /** Returns the adapter's own part of the store. If a promised store fails to open, every call rejects with its error. */
 export function adapterNamespace(adapter: string, store: Namespace | PromiseLike<Namespace>, prefix: string): AdapterStore {
-  if (!isPromise(store)) return checkStore(`${adapter}: the first argument`, store).namespace(prefix)
-  const line = lines.get(store) ?? lineFor(store, (given) => checkStore("an adapter's first argument", given))
-  lines.set(store, line)
-  return promisedNamespace(line, prefix)
+  if (isPromise(store)) return promisedNamespace(lineOf(store), prefix)
+  return checkStore(`${adapter}: the first argument`, store).namespace(prefix)
+}
+
+/** Like `adapterNamespace`, for work of several calls. */
+export function whenOpenIn(adapter: string, store: Namespace | PromiseLike<Namespace>, prefix: string): WhenOpen {
+  if (isPromise(store)) return inNamespace(lineOf(store), prefix)
+  const keys = checkStore(`${adapter}: the first argument`, store).namespace(prefix)
+  return (call) => call(keys)
 }
 
 export const digestOf = (text: string): string => createHash('sha256').update(text, 'utf16le').digest('base64url')

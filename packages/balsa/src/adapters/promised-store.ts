@@ -54,9 +54,13 @@ export function lineFor<Given>(opening: PromiseLike<Given>, check: (given: Given
   return whenOpen
 }
 
-export function promisedNamespace(whenParentOpen: WhenOpen, prefix: string): AdapterStore {
+export function inNamespace(whenOpen: WhenOpen, prefix: string): WhenOpen {
   let keys: Namespace | undefined
-  const whenOpen: WhenOpen = (call) => whenParentOpen((parent) => call((keys ??= parent.namespace(prefix))))
+  return (call) => whenOpen((parent) => call((keys ??= parent.namespace(prefix))))
+}
+
+export function promisedNamespace(whenParentOpen: WhenOpen, prefix: string): AdapterStore {
+  const whenOpen = inNamespace(whenParentOpen, prefix)
   const forward =
     (name: keyof Calls) =>
     (...given: unknown[]) =>

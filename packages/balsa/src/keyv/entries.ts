@@ -1,7 +1,7 @@
 import type { KeyValue, Namespace, PutOptions } from '@balsa/kv'
 import type { Area } from './layout.js'
 
-const CONCURRENT_CALLS = 64
+export const CONCURRENT_CALLS = 64
 
 /** Like `Promise.all` over `items`, without exceeding the store's limit on pending calls. */
 export async function inBatches<Item, Result>(items: readonly Item[], call: (item: Item) => Promise<Result>): Promise<Result[]> {
