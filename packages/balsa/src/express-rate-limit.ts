@@ -1,7 +1,15 @@
 import type { Namespace, WithTtl } from '@balsa/kv'
-import { HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
+import { BalsaError, checkOptions } from '@balsa/raft'
+import { FailureWarnings } from './adapters/failure-warnings.js'
+import { COUNTER_OPTIONS, type CounterName, HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
 
 export type { RateLimitStoreOptions } from './adapters/hit-counters.js'
+
+/** Options of {@link ExpressRateLimitStore}. */
+export interface ExpressRateLimitStoreOptions extends RateLimitStoreOptions {
+  /** Whether each hit makes the client's window start again, which costs a second write. Default false. */
+  readonly resetExpiryOnChange?: boolean | undefined
+}
 
 /** A client's current window. */
 export interface ClientHits {
@@ -16,8 +24,16 @@ const hitsOf = ({ value, remainingMs }: WithTtl<number>): ClientHits => ({
   resetTime: new Date(Date.now() + remainingMs),
 })
 
-/** An application's `keyGenerator` may return a number or undefined, which other stores accept. */
-const textOf = (key: unknown): string => String(key)
+const DEFAULT_WINDOW_MS = 60_000
+
+/**
+ * Versions 2 to 5 look for `incr`, and without it say only "The store is not valid". They cannot be served, because they do not tell a
+ * store their window. Later versions look for it too, from another file.
+ */
+function explainOldVersion(): undefined {
+  if (!/express-rate-limit[\\/]lib[\\/]express-rate-limit\.js/.test(String(new Error('caller').stack))) return undefined
+  throw new BalsaError('INVALID', 'ExpressRateLimitStore needs express-rate-limit 6 or later', { hint: 'Upgrade express-rate-limit.' })
+}
 
 /**
  * A store for express-rate-limit. Give each limiter its own, with its own `prefix`. A request costs one write.
@@ -27,36 +43,72 @@ export class ExpressRateLimitStore {
   /** Lets express-rate-limit detect two limiters that count one request under the same key. */
   readonly prefix: string
   readonly #counters: HitCounters
-  #windowMs = 60_000
+  readonly #resetsExpiry: boolean
+  readonly #warnings = new FailureWarnings('ExpressRateLimitStore: a refund or a reset')
+  #windowMs: number | null = null
 
-  constructor(store: Namespace | PromiseLike<Namespace>, options: RateLimitStoreOptions = {}) {
+  static {
+    // On the prototype and with a setter, so that an application can still add an `incr` of its own.
+    Object.defineProperty(ExpressRateLimitStore.prototype, 'incr', {
+      get: explainOldVersion,
+      set(this: object, value: unknown) {
+        Object.defineProperty(this, 'incr', { value, writable: true })
+      },
+    })
+  }
+
+  constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressRateLimitStoreOptions = {}) {
+    checkOptions('ExpressRateLimitStore', options, { ...COUNTER_OPTIONS, resetExpiryOnChange: 'boolean' })
     this.#counters = new HitCounters('ExpressRateLimitStore', store, options)
+    this.#resetsExpiry = options.resetExpiryOnChange ?? false
     this.prefix = this.#counters.prefix
   }
 
   /** Called by the limiter with its options. */
   init({ windowMs }: { readonly windowMs: number }): void {
+    if (this.#windowMs !== null && this.#windowMs !== windowMs)
+      process.emitWarning(
+        `ExpressRateLimitStore: limiters that share one store all count in the last window, ${windowMs} ms. Give each its own store.`,
+        'BalsaWarning',
+      )
     this.#windowMs = windowMs
   }
 
   /** Reads a client's window, or undefined if it has none. */
   async get(key: string): Promise<ClientHits | undefined> {
-    const window = await this.#counters.read(textOf(key))
+    const window = await this.#counters.read(this.#nameOf(key))
     return window === null ? undefined : hitsOf(window)
   }
 
   /** Counts a hit. A client's first hit starts its window. */
   async increment(key: string): Promise<ClientHits> {
-    return hitsOf(await this.#counters.hit(textOf(key), this.#windowMs))
+    const windowMs = this.#windowMs ?? DEFAULT_WINDOW_MS
+    return hitsOf(await this.#counters.hit(this.#nameOf(key), windowMs, () => (this.#resetsExpiry ? windowMs : null)))
   }
 
-  /** Gives a hit back, unless the window has ended. */
-  async decrement(key: string): Promise<void> {
-    await this.#counters.refund(textOf(key), this.#windowMs)
+  /** Gives a hit back, unless the window has ended. A failure gives a warning, because versions 6 and 7 would not handle a rejection. */
+  decrement(key: string): Promise<void> {
+    return this.#warnings.watch(this.#counters.refund(this.#nameOf(key), this.#windowMs ?? DEFAULT_WINDOW_MS))
   }
 
   /** Ends a client's window. */
   resetKey(key: string): Promise<void> {
-    return this.#counters.reset(textOf(key))
+    return this.#watched(this.#counters.reset(this.#nameOf(key)))
+  }
+
+  /** Ends the windows of all clients, by deleting the keys under the prefix. */
+  resetAll(): Promise<void> {
+    return this.#watched(this.#counters.resetAll())
+  }
+
+  /** The limiter's types hide the promise of a reset, so applications do not await it. */
+  #watched(reset: Promise<void>): Promise<void> {
+    void this.#warnings.watch(reset)
+    return reset
+  }
+
+  /** An application's `keyGenerator` may return a number or undefined, which other stores accept. */
+  #nameOf(key: unknown): CounterName {
+    return { scope: '', window: this.#windowMs, client: String(key) }
   }
 }

@@ -1,6 +1,7 @@
 import type { Namespace, WithTtl } from '@balsa/kv'
+import { checkOptions } from '@balsa/raft'
 import { type Callback, settle } from './adapters/adapter-store.js'
-import { HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
+import { COUNTER_OPTIONS, type CounterName, HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
 
 export type { RateLimitStoreOptions } from './adapters/hit-counters.js'
 
@@ -26,12 +27,42 @@ export interface FastifyRateLimitStore {
 
 /** The options of the plugin, or of a route. */
 interface Limit {
+  readonly timeWindow?: unknown
+  readonly max?: unknown
   readonly continueExceeding?: boolean
   readonly exponentialBackoff?: boolean
   readonly routeInfo?: { readonly method?: string | readonly string[]; readonly url?: string }
 }
 
 const windowOf = (window: WithTtl<number> | null): RateLimitWindow => ({ current: window?.value ?? 0, ttl: window?.remainingMs ?? 0 })
+
+const lengthOf = ({ timeWindow }: Limit): number | 'variable' => (typeof timeWindow === 'number' ? timeWindow : 'variable')
+
+/**
+ * Reads the last arguments of `incr`. They are `timeWindow, max` from version 10 of the plugin, `max, ban` in version 9, and `max` before.
+ * Only from version 10 can a function compute the window.
+ */
+function argumentsOf(limit: Limit, third: number, fourth = -1): { readonly windowMs: number; readonly max: number } {
+  if (typeof limit.timeWindow === 'function' || !('timeWindow' in limit)) return { windowMs: third, max: fourth }
+  const windowMs = Number(limit.timeWindow)
+  if (typeof limit.max === 'number') return { windowMs, max: limit.max }
+  return { windowMs, max: third === windowMs && fourth >= 0 ? fourth : third }
+}
+
+/** For each store, how often the plugin has been registered with each window and the default prefix. */
+const registrations = new WeakMap<object, Map<number | string, number>>()
+
+/** The plugin does not pass `nameSpace` to a store, so a second registration is the only sign that an application may rely on it. */
+function warnOfSharedCounts(store: object, window: number | string): void {
+  const counts = registrations.get(store) ?? new Map<number | string, number>()
+  registrations.set(store, counts.set(window, (counts.get(window) ?? 0) + 1))
+  if (counts.get(window) !== 2) return
+  process.emitWarning(
+    `fastifyRateLimitStore: two registrations with the same timeWindow (${window}) share their counts, whatever their nameSpace. ` +
+      'Give each store a prefix, or the same prefix if they should share.',
+    'BalsaWarning',
+  )
+}
 
 class LimitStore implements FastifyRateLimitStore {
   readonly #counters: HitCounters
@@ -45,28 +76,32 @@ class LimitStore implements FastifyRateLimitStore {
     this.#scope = routeInfo === undefined ? 'global ' : `${String(routeInfo.method ?? '*')} ${routeInfo.url ?? '*'} `
   }
 
-  incr(key: string, callback: Callback<RateLimitWindow>, timeWindow: number, max: number): void {
-    void settle(this.#hit(this.#scope + key, timeWindow, max), callback)
+  incr(key: string, callback: Callback<RateLimitWindow>, third: number, fourth?: number): void {
+    const { windowMs, max } = argumentsOf(this.#limit, third, fourth)
+    const counting = this.#counters.hit(this.#nameOf(key), windowMs, (count) => this.#extensionMs(windowMs, count - max))
+    void settle(counting.then(windowOf), callback)
   }
 
   read(key: string, callback: Callback<RateLimitWindow>): void {
-    void settle(this.#counters.read(this.#scope + key).then(windowOf), callback)
+    void settle(this.#counters.read(this.#nameOf(key)).then(windowOf), callback)
   }
 
   decr(key: string, callback: Callback<RateLimitWindow>, timeWindow: number): void {
-    void settle(this.#counters.refund(this.#scope + key, timeWindow).then(windowOf), callback)
+    void settle(this.#counters.refund(this.#nameOf(key), timeWindow).then(windowOf), callback)
   }
 
   child(limit: object): FastifyRateLimitStore {
     return new LimitStore(this.#counters, limit)
   }
 
-  async #hit(client: string, windowMs: number, max: number): Promise<RateLimitWindow> {
-    const window = windowOf(await this.#counters.hit(client, windowMs))
-    const { continueExceeding = false, exponentialBackoff = false } = this.#limit
-    if (window.current <= max || !(continueExceeding || exponentialBackoff)) return window
-    const factor = continueExceeding ? 1 : 2 ** (window.current - max - 1)
-    return { ...window, ttl: await this.#counters.extend(client, windowMs * factor) }
+  #nameOf(client: string): CounterName {
+    return { scope: this.#scope, window: lengthOf(this.#limit), client }
+  }
+
+  #extensionMs(windowMs: number, excess: number): number | null {
+    if (excess <= 0) return null
+    if (this.#limit.continueExceeding) return windowMs
+    return this.#limit.exponentialBackoff ? windowMs * 2 ** (excess - 1) : null
   }
 }
 
@@ -80,10 +115,12 @@ export function fastifyRateLimitStore(
 ): new (
   limit: object,
 ) => FastifyRateLimitStore {
+  checkOptions('fastifyRateLimitStore', options, COUNTER_OPTIONS)
   const counters = new HitCounters('fastifyRateLimitStore', store, options)
   return class extends LimitStore {
     constructor(limit: object) {
       super(counters, limit)
+      if (options.prefix === undefined) warnOfSharedCounts(store, lengthOf(limit))
     }
   }
 }

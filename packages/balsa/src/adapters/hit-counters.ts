@@ -1,61 +1,126 @@
-/** The counters of express-rate-limit and @fastify/rate-limit: one key for each client, which expires with its window. */
-import type { Namespace, WithTtl } from '@balsa/kv'
-import { checkOptions } from '@balsa/raft'
-import { adapterNamespace, keyOf, toTtlMs } from './adapter-store.js'
-import type { AdapterStore } from './promised-store.js'
+/**
+ * The counters of express-rate-limit and @fastify/rate-limit: one key for each client, which expires with its window.
+ *
+ *     SCOPE CLIENT          a counter of the first window that was used in SCOPE. Release 0.6.0 counts every window here.
+ *     SCOPE CLIENT #WINDOW  a counter of another window
+ *     #window SCOPE         that first window, so that all instances agree on it
+ */
+import type { CallOptions, Namespace, Transaction, WithTtl } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+import { AdapterCalls } from './adapter-calls.js'
+import { digestOf, keyOf, toTtlMs, whenOpenIn } from './adapter-store.js'
+import { deleteRange } from './delete-range.js'
 
 /** Options of the rate limit stores. */
 export interface RateLimitStoreOptions {
-  /** Counters are stored as `PREFIX + KEY`. Limiters that have the same prefix share their counts. Default `rate-limit/`. */
+  /** Counters are stored under this prefix. Limiters with the same prefix and window share their counts. Default `rate-limit/`. */
   readonly prefix?: string | undefined
+  /** How long a request waits for its count, in ms, also while the store is opening. Default: the store's `deadlineMs`, once it is open. */
+  readonly deadlineMs?: number | undefined
 }
+
+export const COUNTER_OPTIONS = { prefix: 'string', deadlineMs: 'number' } as const
+
+/** Names one client's counter in one limit. */
+export interface CounterName {
+  readonly scope: string
+  /** The length in ms, `variable` if a function computes it, or null if no limiter has named it. */
+  readonly window: number | 'variable' | null
+  readonly client: string
+}
+
+const FIRST_WINDOWS = '#window '
+const AFTER_FIRST_WINDOWS = '#window!'
+
+/** Records `window` as the first of its scope, unless there is one. Returns whether it is the first. */
+async function claimScope(keys: Namespace, scope: string, window: string): Promise<boolean> {
+  const key = FIRST_WINDOWS + (scope && keyOf(scope))
+  const { results } = await keys.transaction({
+    compare: [{ key, version: 0 }],
+    success: [{ type: 'put', key, value: window }],
+    failure: [{ type: 'range', key }],
+  })
+  return results[0]?.type !== 'range' || results[0].entries[0]?.text() === window
+}
+
+/** Raises a negative counter to zero, or deletes it if the refund has created it. As text, a minus sign sorts before every digit. */
+const atLeastZero = (key: string): Transaction => ({
+  compare: [{ key, is: '<', value: '0' }],
+  success: [
+    {
+      type: 'transaction',
+      compare: [{ key, version: 1 }],
+      success: [{ type: 'delete', key }],
+      failure: [{ type: 'put', key, value: '0', lease: 'keep' }],
+    },
+  ],
+})
 
 export class HitCounters {
   readonly prefix: string
-  readonly #keys: AdapterStore
+  readonly #calls: AdapterCalls
 
-  constructor(adapter: string, store: Namespace | PromiseLike<Namespace>, options: RateLimitStoreOptions) {
-    checkOptions(adapter, options, { prefix: 'string' })
-    this.prefix = options.prefix ?? 'rate-limit/'
-    this.#keys = adapterNamespace(adapter, store, this.prefix)
+  constructor(adapter: string, store: Namespace | PromiseLike<Namespace>, { prefix = 'rate-limit/', deadlineMs }: RateLimitStoreOptions) {
+    if (deadlineMs !== undefined && !(deadlineMs >= 1 && deadlineMs < 2 ** 31))
+      throw new BalsaError('INVALID', `${adapter}: deadlineMs must be at least 1 and below 2^31, not ${deadlineMs}`)
+    this.prefix = prefix
+    this.#calls = new AdapterCalls(whenOpenIn(adapter, store, prefix), deadlineMs)
   }
 
-  async hit(client: string, windowMs: number): Promise<WithTtl<number>> {
-    const { value, remainingMs } = await this.#add(client, 1, windowMs)
-    // The counter is below zero for a moment if refunds overlap.
-    return { value: Math.max(1, value), remainingMs }
+  /** Counts a hit. If `extension` returns a time for the new count, the window ends that many ms from now. */
+  hit(name: CounterName, windowMs: number, extension: (count: number) => number | null): Promise<WithTtl<number>> {
+    return this.#run(name, async (keys, key, options) => {
+      const counted = await keys.increment(key, 1, { ...options, windowMs: toTtlMs(windowMs) })
+      // The counter is below zero between the two writes of another instance's late refund.
+      const value = Math.max(1, counted.value)
+      const extendedMs = extension(value)
+      if (extendedMs === null) return { value, remainingMs: counted.remainingMs }
+      await keys.touch(key, toTtlMs(extendedMs), options)
+      return { value, remainingMs: toTtlMs(extendedMs) }
+    })
   }
 
   /** Returns null if the client has no window. */
-  async read(client: string): Promise<WithTtl<number> | null> {
-    const entry = await this.#keys.getWithTtl(keyOf(client))
+  async read(name: CounterName): Promise<WithTtl<number> | null> {
+    const entry = await this.#run(name, (keys, key, options) => keys.getWithTtl(key, options))
     if (entry === null) return null
     return { value: Math.max(0, Number(entry.text())), remainingMs: Number.isFinite(entry.remainingMs) ? entry.remainingMs : 0 }
   }
 
-  /** Gives a hit back, down to zero. It uses no compare-and-swap, which a busy client's hits could keep from succeeding. */
-  async refund(client: string, windowMs: number): Promise<WithTtl<number> | null> {
-    const before = await this.read(client)
-    if (before === null || before.value === 0) return before
-    const after = await this.#add(client, -1, windowMs)
-    if (after.value >= 0) return after
-    // The window has ended since the read, or another refund came first.
-    await this.#add(client, 1, windowMs)
-    return { ...after, value: 0 }
+  /** Gives a hit back, down to zero. It reads nothing first, so the client's next hit cannot overtake it, and it cannot conflict. */
+  refund(name: CounterName, windowMs: number): Promise<WithTtl<number> | null> {
+    return this.#run(name, async (keys, key, options) => {
+      const [after, { results }] = await Promise.all([
+        keys.increment(key, -1, { ...options, windowMs: toTtlMs(windowMs) }),
+        keys.transaction(atLeastZero(key), options),
+      ])
+      const hadNoWindow = results[0]?.type === 'transaction' && results[0].succeeded
+      return hadNoWindow ? null : { ...after, value: Math.max(0, after.value) }
+    })
   }
 
-  /** Makes the client's window end `windowMs` from now, and returns that time. */
-  async extend(client: string, windowMs: number): Promise<number> {
-    const ttlMs = toTtlMs(windowMs)
-    await this.#keys.touch(keyOf(client), ttlMs)
-    return ttlMs
+  /** Ends the client's window, or all its windows if `name` has none. */
+  async reset(name: CounterName): Promise<void> {
+    await this.#run(name, (keys, key, options) => {
+      const selections = name.window === null ? [key, { prefix: `${key} #` }] : [key]
+      return keys.transaction({ success: selections.map((selection) => ({ type: 'delete', key: selection })) }, options)
+    })
   }
 
-  async reset(client: string): Promise<void> {
-    await this.#keys.delete(keyOf(client))
+  /** Keeps the records of first windows, on which running instances rely. */
+  resetAll(): Promise<void> {
+    return this.#calls.alone(async (keys) => {
+      await deleteRange(keys, '', FIRST_WINDOWS)
+      await deleteRange(keys, AFTER_FIRST_WINDOWS, null)
+    })
   }
 
-  #add(client: string, by: number, windowMs: number): Promise<WithTtl<number>> {
-    return this.#keys.increment(keyOf(client), by, { windowMs: toTtlMs(windowMs) })
+  #run<Result>(name: CounterName, work: (keys: Namespace, key: string, options: CallOptions) => Promise<Result>): Promise<Result> {
+    const { scope, window, client } = name
+    const text = scope + client
+    const key = `${text} `.startsWith(FIRST_WINDOWS) ? `#${digestOf(text)}` : keyOf(text)
+    if (window === null) return this.#calls.run((keys, options) => work(keys, key, options))
+    const isFirst = this.#calls.prepare(`${window} ${scope}`, (keys) => claimScope(keys, scope, String(window)))
+    return this.#calls.run((keys, options) => work(keys, isFirst() ? key : `${key} #${window}`, options))
   }
 }
