@@ -1,13 +1,31 @@
 // oxlint-disable typescript/no-misused-promises -- express-session passes a callback, and the promise then never rejects.
-import type { Namespace } from '@balsa/kv'
+import type { IncomingMessage } from 'node:http'
+import type { KeyValue, Namespace } from '@balsa/kv'
+import { checkOptions } from '@balsa/raft'
 import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapters/adapter-store.js'
-import { Sessions, type SessionStoreOptions } from './adapters/sessions.js'
+import { deleteRange } from './adapters/delete-range.js'
+import { holdResponse, holdResponses } from './adapters/held-responses.js'
+import { expiryOf, SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
 
 export type { SessionStoreOptions } from './adapters/sessions.js'
 
+/** Options of {@link ExpressSessionStore}. */
+export interface ExpressSessionStoreOptions extends SessionStoreOptions {
+  /** Whether a request that does not change its session leaves its expiry alone. Default false. */
+  readonly disableTouch?: boolean | undefined
+}
+
+/** What was stored when a session was read. */
+interface Origin {
+  readonly id: string
+  readonly expiryMs: number | null
+  readonly lease: bigint
+}
+
 const ALL = { prefix: '' }
-const CLEARED_AT_ONCE = 1000
+
+const requestOf = (session: SessionData): IncomingMessage | undefined => (session as { req?: IncomingMessage } | undefined)?.req
 
 /**
  * A store for express-session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
@@ -15,64 +33,108 @@ const CLEARED_AT_ONCE = 1000
  */
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
+  readonly #disablesTouch: boolean
+  readonly #origins = new WeakMap<SessionData, Origin>()
 
-  constructor(store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions = {}) {
+  constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
     super()
+    checkOptions('ExpressSessionStore', options, { ...SESSION_OPTIONS, disableTouch: 'boolean' })
     this.#sessions = new Sessions('ExpressSessionStore', store, options)
+    this.#disablesTouch = options.disableTouch ?? false
   }
 
   /** Reads a session, or null if it does not exist. */
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null | undefined> {
-    return settle(this.#sessions.get(id), callback)
+    const reading = this.#sessions.get(id).then((entry) => entry && this.#parse(entry))
+    return settle(reading, callback)
+  }
+
+  /** Called by express-session with the result of `get`. */
+  override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
+    const session = super.createSession(request, stored)
+    const origin = this.#origins.get(stored)
+    if (origin !== undefined) this.#origins.set(session, origin)
+    return session
   }
 
   /** Stores a session until its cookie expires. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    // `touch` does not rewrite the stored `cookie.expires`, so in an explicit `save()` of an active session that date may have passed.
-    return settle(this.#sessions.set(id, session, session.cookie?.originalMaxAge ?? 0), callback)
+    const storedExpiryMs = this.#originOf(id, session)?.expiryMs ?? null
+    // `touch` does not rewrite the stored date. So a date that is unchanged since the read may be outdated, and only the key's TTL is right.
+    const hasStoredDate = storedExpiryMs !== null && storedExpiryMs === expiryOf(session)
+    const write = hasStoredDate ? this.#sessions.setKeepingExpiry(id, session) : this.#sessions.set(id, session)
+    holdResponse(requestOf(session), write)
+    return this.#sessions.settleWrite(write, callback)
   }
 
   /** Renews a session's expiry without sending its value. It never revives a destroyed session. */
   override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    return settle(this.#sessions.touch(id, session), callback)
+    const write = this.#touch(id, session)
+    holdResponse(requestOf(session), write)
+    return this.#sessions.settleWrite(write, callback)
   }
 
   /** Deletes a session. */
   destroy(id: string, callback?: Callback): Promise<void> {
-    return settle(this.#sessions.destroy(id), callback)
+    const write = this.#sessions.destroy(id)
+    holdResponses(({ req }) => (req as { sessionID?: string }).sessionID === id, write)
+    return this.#sessions.settleWrite(write, callback)
+  }
+
+  /** Called by `request.session.regenerate`. Without a callback, the request has its new session at once. */
+  override regenerate(request: Parameters<Store['regenerate']>[0], callback?: Parameters<Store['regenerate']>[1]): void {
+    if (typeof callback === 'function') return super.regenerate(request, callback)
+    void this.destroy(request.sessionID)
+    request.sessionStore.generate(request)
   }
 
   /** Reads all sessions, each with its `id`. */
   override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[] | undefined> {
-    return settle(this.#all(), callback)
+    const listing = this.#list({ keysOnly: false }, (entry) => Object.assign(this.#parse(entry), { id: entry.keyText() }))
+    return settle(listing, callback)
+  }
+
+  /** Lists the ids of all sessions. */
+  ids(callback?: Callback<string[]>): Promise<string[] | undefined> {
+    const listing = this.#list({ keysOnly: true }, (entry) => entry.keyText())
+    return settle(listing, callback)
   }
 
   /** Counts the sessions. */
   override length(callback?: Callback<number>): Promise<number | undefined> {
-    const counting = this.#sessions.keys.range(ALL, { countOnly: true }).then(({ count }) => count)
+    const counting = this.#sessions.calls.run(async (keys) => (await keys.range(ALL, { countOnly: true })).count)
     return settle(counting, callback)
   }
 
   /** Deletes all sessions. */
   override clear(callback?: Callback): Promise<void> {
-    return settle(this.#clear(), callback)
+    const write = this.#sessions.calls.alone((keys) => deleteRange(keys, '', null))
+    holdResponses(({ req }) => (req as { sessionStore?: Store }).sessionStore === this, write)
+    return this.#sessions.settleWrite(write, callback)
   }
 
-  async #all(): Promise<(SessionData & { id: string })[]> {
-    const sessions = []
-    for await (const entry of this.#sessions.keys.entries(ALL)) sessions.push({ ...entry.json<SessionData>(), id: entry.keyText() })
-    return sessions
+  async #touch(id: string, session: SessionData): Promise<void> {
+    const hasExpired = (expiryOf(session) ?? Infinity) <= Date.now()
+    if (hasExpired || !this.#disablesTouch) await this.#sessions.touch(id, session, this.#originOf(id, session)?.lease)
   }
 
-  /** Deletes page by page, because one delete has a size limit. */
-  async #clear(): Promise<void> {
-    const { keys } = this.#sessions
-    for (let from: string | null = ''; from !== null; ) {
-      const page = []
-      for await (const entry of keys.entries({ from, to: null }, { keysOnly: true, limit: CLEARED_AT_ONCE })) page.push(entry.keyText())
-      const to: string | null = page.length < CLEARED_AT_ONCE ? null : `${page.at(-1)}\0`
-      await keys.delete({ from, to })
-      from = to
-    }
+  #parse(entry: KeyValue): SessionData {
+    const session = entry.json<SessionData>()
+    if (typeof session === 'object' && session !== null)
+      this.#origins.set(session, { id: entry.keyText(), expiryMs: expiryOf(session), lease: entry.lease })
+    return session
+  }
+
+  #originOf(id: string, session: SessionData): Origin | undefined {
+    const origin = this.#origins.get(session)
+    return origin?.id === id ? origin : undefined
+  }
+
+  #list<Item>(options: { readonly keysOnly: boolean }, itemOf: (entry: KeyValue) => Item): Promise<Item[]> {
+    return this.#sessions.calls.run(async (keys) => {
+      const items = []
+      for await (const entry of keys.entries(ALL, options)) items.push(itemOf(entry))
+      return items
+    })
   }
 }

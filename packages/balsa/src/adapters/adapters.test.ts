@@ -66,14 +66,64 @@ it('express-session keeps a session until its cookie expires', async () => {
   expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(HOUR_MS)]).toEqual([true, true, false])
 })
 
-it('saves a session that was kept alive past its stored date, but not one that the application has expired', async () => {
+const expiringIn = (ms: number) => ({ cookie: { expires: new Date(Date.now() + ms), originalMaxAge: 24 * HOUR_MS } }) as SessionData
+const hoursLeft = async (store: TestStore) => Math.round(((await store.getWithTtl('sessions/id'))?.remainingMs ?? 0) / HOUR_MS)
+
+it.each([ExpressSessionStore, FastifySessionStore])('stores a session for no longer than its cookie has left (%#)', async (Class) => {
+  const store = await openStore()
+  const sessions = new Class(store)
+  await sessions.set('id', expiringIn(HOUR_MS))
+  expect(await hoursLeft(store)).toBe(1)
+  await sessions.set('id', expiringIn(-1000))
+  expect(await sessions.get('id')).toBe(null)
+})
+
+it('saves a session that was kept alive past its stored date, without giving it more time', async () => {
   const store = await openStore()
   const sessions = new ExpressSessionStore(store)
-  const withMaxAge = (originalMaxAge: number) => ({ cookie: { expires: new Date(0), originalMaxAge } }) as SessionData
-  await sessions.set('id', withMaxAge(HOUR_MS))
-  expect((await store.getWithTtl('sessions/id'))?.remainingMs).toBe(HOUR_MS)
-  await sessions.set('id', withMaxAge(-1))
+  await store.put('sessions/id', JSON.stringify(expiringIn(-1000)), { ttlMs: HOUR_MS })
+  const loaded = await new Promise<SessionData>((resolve) => sessions.load('id', (_, found) => resolve(found as SessionData)))
+  await sessions.set('id', Object.assign(loaded, { user: 'ann' }))
+  expect([await sessions.get('id'), await hoursLeft(store)]).toMatchObject([{ user: 'ann' }, 1])
+  await store.advance(HOUR_MS)
+  await sessions.set('id', loaded)
   expect(await sessions.get('id')).toBe(null)
+})
+
+it('renews a session without a new revision, unless its lifetime has changed', async () => {
+  const store = await openStore()
+  const sessions = new ExpressSessionStore(store, { ttlMs: 2 * HOUR_MS })
+  await sessions.set('id', { cookie: {} } as SessionData)
+  await store.advance(HOUR_MS)
+  const loaded = (await sessions.get('id')) as SessionData
+  await sessions.touch('id', loaded)
+  expect([await hoursLeft(store), (await store.get('sessions/id'))?.version]).toEqual([2, 1])
+  for (const hours of [5, 1]) {
+    await sessions.touch('id', Object.assign(loaded, expiringIn(hours * HOUR_MS)))
+    expect(await hoursLeft(store)).toBe(hours)
+  }
+  await sessions.destroy('id')
+  await sessions.touch('id', loaded)
+  expect(await sessions.get('id')).toBe(null)
+})
+
+it('with disableTouch, renews no session, but ends one whose cookie the application has expired', async () => {
+  const store = await openStore()
+  const sessions = new ExpressSessionStore(store, { disableTouch: true })
+  await sessions.set('id', expiringIn(HOUR_MS))
+  await sessions.touch('id', expiringIn(5 * HOUR_MS))
+  expect(await hoursLeft(store)).toBe(1)
+  await sessions.touch('id', expiringIn(-1))
+  expect(await sessions.get('id')).toBe(null)
+})
+
+it('lets no save of @fastify/session 10 undo a logout that is pending', async () => {
+  const sessions = new FastifySessionStore(await openStore())
+  const data = { cookie: {}, encryptedSessionId: 'signed' }
+  await Promise.all([sessions.set('id', data), sessions.destroy('id'), sessions.set('id', data)])
+  expect(await sessions.get('id')).toBe(null)
+  await sessions.set('id', data)
+  expect(await sessions.get('id')).toEqual(data)
 })
 
 it('lists, counts and clears sessions, and revives none', async () => {
