@@ -4,10 +4,11 @@ import { packTarball } from '../support/tarball.mjs'
 import { express } from './apps/express.mjs'
 import { esbuild, jest, nft, pnpm, typescript } from './apps/loaders.mjs'
 import { next } from './apps/next.mjs'
+import { nodeCluster } from './apps/node-cluster.mjs'
 import { pm2 } from './apps/pm2.mjs'
 import { Project } from './apps/project.mjs'
 
-const APPS = { jest, typescript, esbuild, nft, pnpm, next, pm2, express }
+const APPS = { jest, typescript, esbuild, nft, pnpm, next, pm2, express, cluster: nodeCluster }
 const wanted = process.env['APPS']?.split(',') ?? Object.keys(APPS)
 
 export const size = 1

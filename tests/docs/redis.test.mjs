@@ -2,6 +2,7 @@
 /** Checks the results that redis.md states. `npm run compat -- redis` compares each row with Valkey. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
 import { redisRows } from './redis-rows.mjs'
 
@@ -30,4 +31,12 @@ test('every call in redis.md gives the stated result', async (t) => {
   await store.advance(1)
   assert.deepEqual(sent, ['ann'])
   await assert.rejects(store.lock('report', { waitMs: 0 }))
+})
+
+test('runs the list of redis.md, which leaves no key behind', async (t) => {
+  const store = await testStore()
+  t.after(() => store.close())
+  assert.deepEqual((await evaluate(codeOf('docs/redis.md', 'js'), { store })).logged, [['hello', 'bye']])
+  await store.advance(86_400_000)
+  assert.equal((await store.range({ prefix: '' })).count, 0)
 })

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { codeOf } from '../../docs/blocks.mjs'
 import { evaluate } from '../../docs/evaluate.mjs'
 import { redisPage, redisRows } from '../../docs/redis-rows.mjs'
 import { until } from '../../support/local-cluster.mjs'
@@ -98,12 +99,15 @@ const ROWS = {
   'PEXPIRE a 9000': ['string', ([reply]) => reply === 1, same],
   'GET a, PTTL a': ['string', ([reply, ms]) => [numberOf(reply), ttlOf(ms)], (found) => [found?.value, ttlOf(found?.remainingMs)]],
   'SET a 3 KEEPTTL': ['string', nothing, nothing],
+  'PERSIST a': ['string', ([reply]) => reply === 1, ({ succeeded }) => succeeded],
   'DEL a': ['string', ([reply]) => reply, ({ count }) => count],
   'INCRBY a 5': ['string', ([reply]) => reply, same],
   'INCR a, PEXPIRE a 60000 NX, PTTL a': ['string', ([n, , ms]) => [n, ttlOf(ms)], ({ value, remainingMs }) => [value, ttlOf(remainingMs)]],
   'MSET a 1 b 2': ['string', ([reply]) => reply === 'OK', ({ succeeded }) => succeeded],
   'MULTI, DECR a, SET b 1 PX 60000, EXEC': ['string', (replies) => replies[3][0], ([a]) => a],
   'SCAN 0': ['string', ([[, keys]]) => keys, ({ entries }) => entries.map(([key]) => key)],
+  'GETDEL a': ['string', ([reply]) => numberOf(reply), same],
+  'DEL a b': ['string', ([reply]) => reply, ({ results }) => results[0].count + results[1].count],
   'HSET user age 30': ['hash', nothing, nothing],
   'HGETALL user': ['hash', ([reply]) => hashOf(reply), same],
   'SADD tags red': ['set', nothing, nothing, { expiring: 'A set has no TTL of its own' }],
@@ -190,6 +194,13 @@ export async function rows(checks, redis, store) {
       }
     })
   }
+  await checks.check('the list of the page keeps the order of RPUSH', async () => {
+    const { push, last } = await evaluate(`${codeOf('docs/redis.md', 'js')}\nexport { push, last }`, { store: store.namespace('list/') })
+    const items = Array.from({ length: 120 }, (_, at) => `item ${at}`)
+    const [ours, theirs] = [items.map((item) => push('room', item)), items.map((item) => redis.rpush('room', item))]
+    assert.deepEqual(await last('room', 50), await redis.lrange('room', -50, -1))
+    assert.deepEqual(await Promise.all(ours), await Promise.all(theirs))
+  })
   await checks.check('MSET of 200 keys is refused, as the page says', async () => {
     const keys = Array.from({ length: 200 }, (_, at) => `k${at}`)
     assert.equal(await redis.mset(keys.flatMap((key) => [key, '1'])), 'OK')

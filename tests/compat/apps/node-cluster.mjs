@@ -1,0 +1,43 @@
+// @ts-check
+import { codeOf } from '../../docs/blocks.mjs'
+import { until } from '../../support/local-cluster.mjs'
+import { equal } from '../checks.mjs'
+import { firstResponse } from './project.mjs'
+
+/** @param {number} pid */
+function hasEnded(pid) {
+  try {
+    return !process.kill(pid, 0)
+  } catch {
+    return true
+  }
+}
+
+/** @param {import('./project.mjs').Project} project */
+export async function nodeCluster(project) {
+  await project.install('express@5.3.0', 'express-session@1.19.0', 'express-rate-limit@8.7.6')
+  await project.writeRecipe(codeOf('docs/recipes/cluster.md', 'js'))
+  const primary = project.start(['primary.cjs'], { BALSA_SECRET: 'b'.repeat(32), SESSION_SECRET: 's'.repeat(32) })
+  const pids = new Map()
+  let [cookie, count] = ['', 0]
+  const visit = async () => {
+    const { headers, text } = await firstResponse(project.ports.get('3001'), '/', { cookie })
+    const { visits, member, pid } = JSON.parse(text)
+    cookie = headers.get('set-cookie')?.split(';')[0] ?? cookie
+    equal(visits, ++count)
+    pids.set(member, pid)
+    return pids.size === 3
+  }
+  const visitAll = () => until(visit, { what: 'a response from each worker', timeoutMs: 120_000, intervalMs: 100 })
+  await project.check('three CommonJS workers share a session from their first request', visitAll)
+  await project.check('each member returns after kill -9, and the session loses no visit', async () => {
+    for (const member of ['a', 'b', 'c']) {
+      const pid = pids.get(member)
+      process.kill(pid, 'SIGKILL')
+      await until(() => hasEnded(pid), { what: 'the end of the worker' })
+      pids.delete(member)
+      await visitAll()
+    }
+  })
+  await project.check('SIGTERM ends all workers', async () => equal(await primary.end('SIGTERM'), 0))
+}
