@@ -1,13 +1,16 @@
 // @ts-check
-/** Runs the rows of redis.md, and one application with each adapter, on Valkey and on Balsa. `REDIS=rows` or `adapters` selects a part. */
+/** Compares Balsa and its adapters with Valkey and the Redis packages. `REDIS=rows,versions` selects some of PARTS. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { startValkey } from '../../bench/load/valkey.mjs'
 import { packTarball } from '../support/tarball.mjs'
 import { Project } from './apps/project.mjs'
+import { installed } from './checks.mjs'
 import { fromCondaForge } from './programs.mjs'
 import { adapters } from './redis/adapters.mjs'
 import { rows } from './redis/rows.mjs'
+import { sequences } from './redis/sequences.mjs'
+import { versions } from './redis/versions.mjs'
 
 const FRAMEWORKS = [
   'socket.io@4.8.4',
@@ -20,10 +23,12 @@ const FRAMEWORKS = [
   '@fastify/rate-limit@11.3.0',
 ]
 const COUNTERPARTS = ['redis@6.4.0', 'ioredis@6.2.0', '@socket.io/redis-adapter@8.3.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1']
-const wanted = process.env['REDIS']?.split(',') ?? ['rows', 'adapters']
+const PARTS = ['rows', 'sequences', 'adapters', 'versions']
+const wanted = process.env['REDIS']?.split(',') ?? PARTS
 
 export async function prepare() {
-  if (!wanted.every((part) => part === 'rows' || part === 'adapters')) throw new Error('REDIS takes rows, adapters or both')
+  if (!wanted.every((part) => PARTS.includes(part))) throw new Error(`REDIS takes a list of: ${PARTS.join()}`)
+  if (wanted.includes('adapters')) await installed('chromium', ['chromium'])
   if (process.env['VALKEY_BIN'] === undefined) await fromCondaForge('valkey-server', 'valkey-server')
 }
 
@@ -39,8 +44,15 @@ export async function run({ cluster, checks, directory }) {
     process.stdout.write(`  using Valkey ${/valkey_version:(\S+)/.exec(await redis.info('server'))?.[1]}\n`)
     const store = await load('balsa').connect({ endpoints: cluster.endpoints })
     if (wanted.includes('rows')) await rows(checks, redis, store).catch((error) => checks.failed('the rows', error))
+    if (wanted.includes('sequences')) {
+      const single = await load('balsa').openStore({ dataDir: join(directory, 'sequences') })
+      for (const [kind, each] of Object.entries({ 'a client': store, 'a single node': single }))
+        await checks.check(`calls that are not awaited keep Valkey's order on ${kind}`, () => sequences(redis, each))
+      await single.close()
+    }
     await store.close()
     if (wanted.includes('adapters')) await adapters(project, valkey.endpoint)
+    if (wanted.includes('versions')) await versions(project.setup)
   } finally {
     redis.disconnect()
     await valkey.close()

@@ -1,20 +1,26 @@
 /** Runs application.mjs with the Redis packages, and then with Balsa's adapters on each kind of store, and compares the transcripts. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { releasedBuild } from '../../release/released-build.mjs'
 import { until } from '../../support/local-cluster.mjs'
 import { pickPort } from '../../support/ports.mjs'
-import { request } from '../apps/project.mjs'
+import { Project, request } from '../apps/project.mjs'
+import { succeed } from '../checks.mjs'
+import { PAGES, showsNoWrongPage } from './redirects.mjs'
 import { browser, SCENARIOS, socketClient } from './scenarios.mjs'
 
 const NAMES = ['a', 'b', 'c']
+const APPLICATION = readFileSync(new URL('application.mjs', import.meta.url), 'utf8')
 
 /** Starts three instances, and runs `work` on them. `optionsOf` returns the options of an instance's process. */
 async function deployed(project, optionsOf, work, isOneProcess = false) {
   const instances = await Promise.all(NAMES.map(async (name) => ({ name, ports: [await pickPort(), await pickPort()] })))
   const groups = isOneProcess ? [instances] : instances.map((instance) => [instance])
-  const processes = groups.map((group) =>
-    project.start(['application.mjs', JSON.stringify({ ...optionsOf(group[0].name), instances: group })]),
-  )
+  const processes = groups.map((group) => {
+    const { installation = project, ...options } = optionsOf(group[0].name)
+    return installation.start(['application.mjs', JSON.stringify({ ...options, instances: group })])
+  })
   try {
     await Promise.all(processes.map((each) => each.until('ready', 120_000)))
     await work(
@@ -67,8 +73,25 @@ async function survivesLeaderKill(ports, processes) {
   }
 }
 
+/** The store's deadline is longer than a request's timeout here, so only the limiter's own can let the request pass. */
+async function passesWithoutMajority([[port]], processes) {
+  await until(async () => (await request(port, '/lenient')).status === 429, { what: 'the limit' })
+  await Promise.all(processes.slice(1).map((each) => each.end('SIGKILL')))
+  assert.equal((await request(port, '/lenient')).status, 200)
+}
+
+/** Installs release 0.6.0 in a folder inside the project, where it finds the project's libraries. */
+async function installRelease({ setup, cwd }) {
+  await succeed(['npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', cwd], { cwd: releasedBuild('0.6.0').root })
+  const project = new Project({ ...setup, directory: cwd, name: 'released', tarball: join(cwd, 'balsa-0.6.0.tgz') })
+  await project.install()
+  project.write('application.mjs', APPLICATION)
+  return project
+}
+
 export async function adapters(project, valkey) {
-  project.write('application.mjs', readFileSync(new URL('application.mjs', import.meta.url), 'utf8'))
+  project.write('application.mjs', APPLICATION)
+  const released = await installRelease(project)
   const expected = {}
   await deployed(
     project,
@@ -83,6 +106,7 @@ export async function adapters(project, valkey) {
     'three members': memberIn('data'),
     'three clients': () => ({ balsa: { endpoints: project.setup.endpoints } }),
     'a single node': () => ({ balsa: { dataDir: './single' } }),
+    'two members and one of 0.6.0': (id) => ({ ...memberIn('mixed')(id), installation: id === 'b' ? released : project }),
   }
   for (const [setup, optionsOf] of Object.entries(setups)) {
     const compare = async (ports, processes) => {
@@ -90,11 +114,18 @@ export async function adapters(project, valkey) {
         await project.check(`${name} on ${setup} does what it does on Valkey`, async () =>
           assert.deepEqual(await scenario(...ports), expected[name]),
         )
+      if (setup === 'three members')
+        for (const [at, name] of ['Express', 'Fastify'].entries())
+          await project.check(`${name} on ${setup}: Chromium shows 0 wrong pages in ${PAGES}`, () => showsNoWrongPage(ports[at]))
       await project.check(`${setup}: Ctrl-C ends the application without a warning`, () => stopsCleanly(processes))
     }
     await deployed(project, optionsOf, compare, setup === 'a single node')
   }
   await project.check('events, sessions and limits stay exact through kill -9 of the leader', () =>
     deployed(project, memberIn('killed'), survivesLeaderKill),
+  )
+  const patient = (id) => ({ balsa: { ...memberIn('outage')(id).balsa, deadlineMs: 600_000 }, deadlineMs: 200 })
+  await project.check("without a majority, passOnStoreError passes at the limiter's deadline", () =>
+    deployed(project, patient, passesWithoutMajority),
   )
 }

@@ -6,7 +6,7 @@ import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 
 const load = createRequire(import.meta.url)
-const { valkey, balsa, instances } = JSON.parse(process.argv[2])
+const { valkey, balsa, instances, deadlineMs } = JSON.parse(process.argv[2])
 const secret = 's'.repeat(32)
 const [WINDOW_MS, MAX_AGE_MS] = [600_000, 3_600_000]
 
@@ -40,12 +40,39 @@ async function withBalsa() {
   return {
     socketAdapter: () => load('balsa/socket-io').createAdapter(store),
     expressSessions: () => new (load('balsa/express-session').ExpressSessionStore)(store),
-    expressLimits: (prefix) => new (load('balsa/express-rate-limit').ExpressRateLimitStore)(store, { prefix }),
+    expressLimits: (prefix, more) => new (load('balsa/express-rate-limit').ExpressRateLimitStore)(store, { prefix, ...more }),
     fastifySessions: () => new (load('balsa/fastify-session').FastifySessionStore)(store),
-    fastifyLimits: () => ({ store: load('balsa/fastify-rate-limit').fastifyRateLimitStore(store) }),
+    fastifyLimits: () => ({ store: load('balsa/fastify-rate-limit').fastifyRateLimitStore(store, { prefix: 'rate-limit/' }) }),
     leader: async () => (await store.status()).leader,
     close: () => store.close(),
   }
+}
+
+/** Every other round changes the session in another way. Only a regeneration is awaited. */
+const SESSION_ACTIONS = {
+  async login(request, round) {
+    if (round % 2) await new Promise((resolve) => request.session.regenerate(resolve))
+    request.session.user = `user${round}`
+  },
+  flash({ session }, round) {
+    session.news = 'saved'
+    if (round % 2) session.save()
+  },
+  nothing: () => undefined,
+  logout: ({ session }, round) => void session.destroy(round % 2 ? () => undefined : undefined),
+}
+
+function servePages(app) {
+  app.get('/do/:action', async (request, response) => {
+    await SESSION_ACTIONS[request.params.action](request, Number(request.query.round))
+    return response.redirect(`http://127.0.0.1:${Number(request.query.next)}/page`)
+  })
+  app.get('/page', ({ session }, response) => {
+    const text = `${session.user ?? 'nobody'}: ${session.news ?? 'no news'}`
+    delete session.news
+    // A request for an icon would run beside the next action, and @fastify/session saves the session of every request.
+    response.type('text/html').send(`<link rel="icon" href="data:,">${text}`)
+  })
 }
 
 function expressApp(backend) {
@@ -65,6 +92,7 @@ function expressApp(backend) {
   limited('limited')
   limited('refunded', { skipSuccessfulRequests: true })
   limited('busy', { limit: 60 })
+  if (deadlineMs) limited('lenient', { passOnStoreError: true, store: backend.expressLimits('lenient/', { deadlineMs }) })
   app.get('/leader', async (_, response) => response.json(await backend.leader?.()))
   app.use(
     load('express-session')({
@@ -87,6 +115,7 @@ function expressApp(backend) {
       response.json(sessions.flatMap(({ cart, __fastifySessionMetadata: other }) => (other ? [] : [cart]))),
     ),
   )
+  servePages(app)
   return app
 }
 
@@ -112,6 +141,7 @@ async function fastifyApp(backend) {
   app.get('/cart/:item', (request) => (request.session.cart = [...(request.session.cart ?? []), request.params.item]))
   app.get('/login', (request) => request.session.regenerate().then(() => (request.session.cart = ['gift'])))
   app.get('/logout', (request) => request.session.destroy().then(() => []))
+  servePages(app)
   return app
 }
 
