@@ -32,9 +32,12 @@ async function deployed(project, optionsOf, work, isOneProcess = false) {
   }
 }
 
+/** A member rightly prints this if the others start some seconds later. */
+const WAITING_AT_START = /^.*BalsaWarning: openStore is waiting: .*\n(\(Use `node --trace-warnings.*\n)?/gm
+
 async function stopsCleanly(processes) {
   assert.deepEqual(
-    await Promise.all(processes.map(async (each) => [await each.end('SIGINT'), each.err])),
+    await Promise.all(processes.map(async (each) => [await each.end('SIGINT'), each.err.replace(WAITING_AT_START, '')])),
     processes.map(() => [0, '']),
   )
 }

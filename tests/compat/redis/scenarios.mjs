@@ -14,7 +14,8 @@ function windowsOf(seconds) {
 
 /** Removes what differs between any two runs. */
 function headerOf(name, value) {
-  if (name === 'set-cookie')
+  // A cookie that is being cleared has no id, and a fixed date.
+  if (name === 'set-cookie' && !value.includes('=;'))
     return value
       .replace(/=[^;]+/, '=ID')
       .replace(/Expires=([^;]+)/, (_, date) => `in ${Math.round((Date.parse(date) - Date.now()) / 600_000)}0 minutes`)
