@@ -60,7 +60,7 @@ export class ExpressSessionStore extends Store {
   /** Stores a session until its cookie expires. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     const storedExpiryMs = this.#originOf(id, session)?.expiryMs ?? null
-    // `touch` does not rewrite the stored date. So a date that is unchanged since the read may be outdated, and only the key's TTL is right.
+    // `touch` does not rewrite the stored date. So a date that is unchanged since the read may be outdated: the key's TTL is right.
     const hasStoredDate = storedExpiryMs !== null && storedExpiryMs === expiryOf(session)
     const write = hasStoredDate ? this.#sessions.setKeepingExpiry(id, session) : this.#sessions.set(id, session)
     holdResponse(requestOf(session), write)

@@ -122,10 +122,11 @@ export class KeyvBalsa extends EventEmitter {
         entries.length <= CONCURRENT_CALLS
           ? Promise.all(entries.map(({ key, value, expires }) => this.set(key, value, expires)))
           : this.#writeInBatches(entries.map(({ key, value, expires }) => this.#setOf(key, value, expires ?? 0, false))),
-      deleteMany: async (keys: string[]) =>
-        keys.length <= CONCURRENT_CALLS
-          ? Promise.all(keys.map((key) => this.delete(key)))
-          : this.#writeInBatches(keys.map((key) => this.#deleteOf(key, false))),
+      deleteMany: async (keys: string[]) => {
+        for (const key of keys) this.#earlyReads.noteWrite(String(key))
+        if (keys.length <= CONCURRENT_CALLS) return Promise.all(keys.map((key) => this.delete(key)))
+        return this.#writeInBatches(keys.map((key) => this.#deleteOf(key, false)))
+      },
     }
     // Keyv 6 requires these methods. Hide them from Keyv 5, which would trust `has` instead of checking the exact expiry time. Hide them
     // from Keyv 6's bridge too, which would otherwise not add its namespace to the keys.
@@ -174,7 +175,7 @@ export class KeyvBalsa extends EventEmitter {
     const place = this.#locate(key, isBridged)
     const entriesIn = this.#entries(place.namespace)
     const requireMarked = this.#mark(place.namespace, String(place.key))
-    this.#earlyReads.noteSet(String(place.key))
+    this.#earlyReads.noteWrite(String(place.key))
     return async (root) => {
       requireMarked?.()
       const ttlMs = Math.max(1, Math.ceil(this.#major === 6 && !isBridged ? expiry - Date.now() : expiry))

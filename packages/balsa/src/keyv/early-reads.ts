@@ -1,6 +1,6 @@
 /**
  * Keyv awaits its serializer before it calls the adapter's `set`, so a `get` that the application makes just after a `set` arrives first.
- * A read is therefore repeated, once, if a `set` of one of its keys arrives while it is in flight.
+ * Keyv 6 also delays `deleteMany`. A read is therefore repeated, once, if such a write of one of its keys arrives while it is in flight.
  */
 export class EarlyReads {
   readonly #byKey = new Map<string, Set<{ isEarly: boolean }>>()
@@ -20,7 +20,7 @@ export class EarlyReads {
     }
   }
 
-  noteSet(key: string): void {
+  noteWrite(key: string): void {
     for (const state of this.#byKey.get(key) ?? []) state.isEarly = true
     this.#byKey.delete(key)
   }
