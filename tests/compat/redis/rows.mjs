@@ -131,7 +131,9 @@ async function firstOf(messages) {
 }
 
 async function drained(worker, { store, sent }) {
-  await until(async () => (await store.queue('mail').counts()).waiting === 0, { what: 'an empty queue' })
+  // A job that is claimed no longer waits, but `close` hands it back if its handler has not started.
+  const isEmpty = ({ waiting, running }) => waiting + running === 0
+  await until(async () => isEmpty(await store.queue('mail').counts()), { what: 'an empty queue' })
   await worker.close()
   return sent
 }
