@@ -1,40 +1,97 @@
 import type { Namespace } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
-import type { Adapter } from 'socket.io-adapter'
 import { adapterNamespace } from './adapters/adapter-store.js'
-import { SocketAdapter } from './adapters/socket-adapter.js'
+import { beforeCloseOf } from './adapters/before-close.js'
+import { AcceptedWork } from './adapters/socket-io/accepted-work.js'
+import { emitterOn } from './adapters/socket-io/emitter.js'
+import { SocketInstance, type Timings } from './adapters/socket-io/instance.js'
+import { checkNamespace } from './adapters/socket-io/local-adapter.js'
+import { Outbox } from './adapters/socket-io/outbox.js'
+import { adaptersOf } from './adapters/socket-io/server-adapters.js'
+import type { SocketAdapter, SocketEmitter } from './adapters/socket-io/types.js'
+
+export type { SocketAdapter, SocketEmitter }
+
+const DEFAULT_PREFIX = 'socket.io/'
+const DEFAULT_HEARTBEAT_TIMEOUT_MS = 4000
+const HEARTBEATS_PER_TIMEOUT = 4
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/** Options of {@link createEmitter}. */
+export interface SocketEmitterOptions {
+  /** The `prefix` of the servers' adapter. Default `socket.io/`. */
+  readonly prefix?: string | undefined
+}
 
 /** Options of {@link createAdapter}. */
 export interface SocketAdapterOptions {
   /** The prefix of the adapter's keys. Servers that have the same prefix form one Socket.IO cluster. Default `socket.io/`. */
   readonly prefix?: string | undefined
-  /** The ms between a server's heartbeats. Default 5,000. */
+  /** The ms between a server's heartbeats. Default: a quarter of `heartbeatTimeout`. */
   readonly heartbeatInterval?: number | undefined
-  /** After this many ms without a message from a server, `fetchSockets` and acknowledgements no longer wait for it. Default 10,000. */
+  /**
+   * After this many ms without a heartbeat from a server, `fetchSockets` and acknowledgements no longer wait for it. Default 4,000, or four
+   * times `heartbeatInterval` if that is more.
+   */
   readonly heartbeatTimeout?: number | undefined
+  /**
+   * The ms after which `fetchSockets`, `allRooms` and `serverSideEmit` with a callback fail. By default they have `heartbeatTimeout` plus
+   * 10,000 once they are sent, and the listener of a server-side event has 5,000 to acknowledge it.
+   */
+  readonly requestsTimeout?: number | undefined
 }
 
 /**
  * Returns the argument for `io.adapter()`, which connects the Socket.IO servers that share the store. The store stays yours to close.
  * An adapter emits `error` if it could not publish an event or has missed some, and warns if there is no listener.
- * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options. `io.adapter()` throws INVALID before
+ * Socket.IO 4.
  */
 export function createAdapter(
   store: Namespace | PromiseLike<Namespace>,
   options: SocketAdapterOptions = {},
-): (namespace: { readonly name: string }) => Adapter {
-  checkOptions('createAdapter', options, { prefix: 'string', heartbeatInterval: 'number', heartbeatTimeout: 'number' })
-  const { prefix = 'socket.io/', heartbeatInterval = 5000, heartbeatTimeout = 10_000 } = options
-  if (!(heartbeatInterval >= 1 && heartbeatTimeout > heartbeatInterval && heartbeatTimeout < 2 ** 31))
+): (namespace: { readonly name: string }) => SocketAdapter {
+  checkOptions('createAdapter', options, {
+    prefix: 'string',
+    heartbeatInterval: 'number',
+    heartbeatTimeout: 'number',
+    requestsTimeout: 'number',
+  })
+  const timings = timingsOf(options)
+  const keys = adapterNamespace('createAdapter', store, options.prefix ?? DEFAULT_PREFIX)
+  const beforeClose = beforeCloseOf(store)
+  const servers = new WeakMap<object, ReturnType<typeof adaptersOf>>()
+  // Socket.IO calls this with `new`, which an arrow function does not allow.
+  return function (namespace) {
+    checkNamespace(namespace)
+    const adapterFor = servers.get(namespace.server) ?? adaptersOf(namespace.server, new SocketInstance(keys, beforeClose, timings))
+    servers.set(namespace.server, adapterFor)
+    return adapterFor(namespace)
+  }
+}
+
+/**
+ * Returns an emitter for a worker or a script. It needs no Socket.IO package, and `store.close()` first sends what it has accepted.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
+ */
+export function createEmitter(store: Namespace | PromiseLike<Namespace>, options: SocketEmitterOptions = {}): SocketEmitter {
+  checkOptions('createEmitter', options, { prefix: 'string' })
+  const keys = adapterNamespace('createEmitter', store, options.prefix ?? DEFAULT_PREFIX)
+  return emitterOn(new Outbox(keys, new AcceptedWork(beforeCloseOf(store))))
+}
+
+function timingsOf(options: SocketAdapterOptions): Timings {
+  const {
+    heartbeatTimeout = Math.max(DEFAULT_HEARTBEAT_TIMEOUT_MS, HEARTBEATS_PER_TIMEOUT * (options.heartbeatInterval ?? 0)),
+    heartbeatInterval = heartbeatTimeout / HEARTBEATS_PER_TIMEOUT,
+    requestsTimeout,
+  } = options
+  if (!(heartbeatInterval >= 1 && heartbeatTimeout > heartbeatInterval && heartbeatTimeout <= MAX_TIMER_MS))
     throw new BalsaError(
       'INVALID',
       `createAdapter: heartbeatTimeout (${heartbeatTimeout}) must be finite and above heartbeatInterval (${heartbeatInterval}), which must be at least 1`,
     )
-  const keys = adapterNamespace('createAdapter', store, prefix)
-  // Socket.IO calls this with `new`, which an arrow function does not allow.
-  return function (namespace) {
-    const adapter = new SocketAdapter(namespace, keys, { heartbeatInterval, heartbeatTimeout })
-    adapter.init()
-    return adapter
-  }
+  if (requestsTimeout !== undefined && !(requestsTimeout >= 1 && requestsTimeout <= MAX_TIMER_MS))
+    throw new BalsaError('INVALID', `createAdapter: requestsTimeout (${requestsTimeout}) must be from 1 to ${MAX_TIMER_MS}`)
+  return { heartbeatInterval, heartbeatTimeout, requestsTimeout }
 }

@@ -1,228 +1,145 @@
 /**
- * The adapter of one Socket.IO namespace. All servers share a channel for it, and each has a channel for the responses to its requests.
- *
- * Socket.IO's base class learns of other servers from their heartbeats, so a new or isolated adapter would answer `fetchSockets` from its
- * own sockets alone. Each adapter therefore also keeps an expiring key, and reads those keys before a request to all servers.
+ * The adapter of one Socket.IO namespace. Each call acts on this server's sockets at once, as with a single server or Redis, and sends the
+ * other servers a command. A call whose arguments cannot be encoded throws before it does either.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { Watch } from '@balsa/kv'
-import { BalsaError, messageOf } from '@balsa/raft'
-import {
-  Adapter,
-  type BroadcastOptions,
-  ClusterAdapterWithHeartbeat,
-  type ClusterMessage,
-  type ClusterResponse,
-  MessageType,
-  type Room,
-} from 'socket.io-adapter'
-import { digestOf, keyOf, toTtlMs } from './adapter-store.js'
-import { pack, unpack } from './binary-json.js'
-import type { AdapterStore } from './promised-store.js'
-
-const RETRY_MS = 1000
-
-export interface Heartbeats {
-  readonly heartbeatInterval: number
-  readonly heartbeatTimeout: number
-}
-
-type Outgoing = Parameters<ClusterAdapterWithHeartbeat['publish']>[0]
-type Packet = Extract<ClusterMessage, { type: MessageType.BROADCAST }>['data']['packet']
+import type { Adapter, BroadcastOptions, Room } from 'socket.io-adapter'
+import type { SocketInstance } from './instance.js'
+import type { SocketNamespace } from './local-adapter.js'
+import { type SocketCommand, toAudience, TYPE } from './messages.js'
+import type { SocketAdapter } from './types.js'
 
 const isLocal = ({ flags }: BroadcastOptions): boolean => flags?.local === true
-const locally = (options: BroadcastOptions): BroadcastOptions => ({ ...options, flags: { ...options.flags, local: true } })
-const encoded = ({ rooms, except = new Set(), flags = {} }: BroadcastOptions) => ({ rooms: [...rooms], except: [...except], flags })
-const isStopped = (error: unknown): boolean => error instanceof BalsaError && error.code === 'STOPPED'
 
-export class SocketAdapter extends ClusterAdapterWithHeartbeat {
-  readonly #store: AdapterStore
-  readonly #servers: AdapterStore
+/** The methods that replace those of Socket.IO's in-memory adapter, whose class is known only at run time. */
+class ClusterCalls {
+  readonly #adapter: Adapter
+  readonly #local: Adapter
+  readonly #instance: SocketInstance
   readonly #name: string
-  readonly #heartbeats: Heartbeats
-  readonly #closing = new AbortController()
-  /** The current attempt to join the other servers. It rejects if this adapter cannot receive responses. */
-  #joining: Promise<unknown> | null = null
-  #renewals: NodeJS.Timeout | undefined
-  /** The servers that had a key at the last read. */
-  #listed: ReadonlySet<string> = new Set()
-  #hasWarned = false
+  #hasJustBroadcast = false
 
-  constructor(namespace: { readonly name: string }, store: AdapterStore, heartbeats: Heartbeats) {
-    super(namespace, heartbeats)
-    this.#store = store
-    this.#name = namespace.name
-    this.#servers = store.namespace(`servers/${digestOf(namespace.name)}/`)
-    this.#heartbeats = heartbeats
+  constructor(adapter: Adapter, local: Adapter, instance: SocketInstance, name: string) {
+    this.#adapter = adapter
+    this.#local = local
+    this.#instance = instance
+    this.#name = name
   }
 
-  /** Older versions of Socket.IO never call `init`, so `createAdapter` does. Only the first call has an effect. */
-  override init(): void {
-    if (this.#joining === null) void this.#run()
+  /** The adapter that has this server's sockets. A disconnect handler can outlive its namespace, which a client may have created again. */
+  get #current(): Adapter {
+    return this.#instance.adapterOf(this.#name) ?? this.#adapter
   }
 
-  override close(): void {
-    if (this.#closing.signal.aborted) return
-    super.close()
-    clearInterval(this.#renewals)
-    this.#closing.abort()
-    // The key expires if this fails.
-    this.#servers.delete(this.uid).catch(() => undefined)
+  close(): void {
+    this.#instance.close(this.#name, this.#adapter)
   }
 
-  // The base class acts on local sockets only after it has published. These four act at once, as with a single server or Redis. Otherwise
-  // `io.emit('bye')` would miss a socket that is disconnected in the next line, and local clients would wait through an election.
-
-  override broadcast(packet: Packet, options: BroadcastOptions): Promise<void> {
-    if (!isLocal(options)) this.publish({ type: MessageType.BROADCAST, data: { packet, opts: encoded(options) } })
-    return super.broadcast(packet, locally(options))
+  broadcast(packet: unknown, options: BroadcastOptions): void {
+    const message = isLocal(options) ? null : this.#instance.encode(this.#name, broadcastOf(packet, options))
+    // This comes before publishing, because the server's parser may also refuse the packet.
+    this.#local.broadcast.call(this.#current, packet, options)
+    if (message !== null) void this.#instance.publish(this.#adapter, message)
   }
 
-  override addSockets(options: BroadcastOptions, rooms: Room[]): Promise<void> {
-    if (!isLocal(options)) this.publish({ type: MessageType.SOCKETS_JOIN, data: { opts: encoded(options), rooms } })
-    return super.addSockets(locally(options), rooms)
-  }
-
-  override delSockets(options: BroadcastOptions, rooms: Room[]): Promise<void> {
-    if (!isLocal(options)) this.publish({ type: MessageType.SOCKETS_LEAVE, data: { opts: encoded(options), rooms } })
-    return super.delSockets(locally(options), rooms)
-  }
-
-  override disconnectSockets(options: BroadcastOptions, close: boolean): Promise<void> {
-    if (!isLocal(options)) this.publish({ type: MessageType.DISCONNECT_SOCKETS, data: { opts: encoded(options), close } })
-    return super.disconnectSockets(locally(options), close)
-  }
-
-  /** Socket.IO does not catch a rejection of this method. Infinity makes the broadcast that waits for all servers time out instead. */
-  override serverCount(): Promise<number> {
-    return this.#discover().then(
-      () => super.serverCount(),
-      () => Number.POSITIVE_INFINITY,
+  /**
+   * Socket.IO next calls `serverCount`, and awaits that many counts of clients, and then all their acknowledgements. It cannot forget a
+   * server that dies. So the adapter poses as one server, and gives its count when the others have finished or are gone.
+   */
+  broadcastWithAck(packet: unknown, options: BroadcastOptions, onCount: (clients: number) => void, onAck: (value: unknown) => void): void {
+    const message = isLocal(options) ? null : this.#instance.encodeRequest(this.#name, broadcastOf(packet, options))
+    let clients = 0
+    this.#local.broadcastWithAck.call(this.#current, packet, options, (count) => (clients += count), onAck)
+    this.#hasJustBroadcast = true
+    queueMicrotask(() => (this.#hasJustBroadcast = false))
+    if (message === null) return onCount(clients)
+    const onRemoteAck = (value: unknown): void => {
+      clients += 1
+      onAck(value)
+    }
+    this.#instance.request(this.#adapter, message, onRemoteAck, options.flags?.timeout).then(
+      () => process.nextTick(onCount, clients),
+      // Socket.IO's own timer tells the caller.
+      () => undefined,
     )
   }
 
-  override async fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
-    if (isLocal(options)) return Adapter.prototype.fetchSockets.call(this, options)
-    await this.#discover()
-    return super.fetchSockets(options)
+  /** Resolves to Infinity if the store cannot be read. */
+  async serverCount(): Promise<number> {
+    const isForBroadcast = this.#hasJustBroadcast
+    this.#hasJustBroadcast = false
+    return isForBroadcast ? 1 : this.#instance.serverCount(this.#name).catch(() => Number.POSITIVE_INFINITY)
   }
 
-  override async serverSideEmit(packet: unknown[]): Promise<unknown> {
-    const acknowledge = packet.at(-1) as ((error: unknown, responses: unknown[]) => unknown) | undefined
-    if (typeof acknowledge === 'function') {
-      try {
-        await this.#discover()
-      } catch (error) {
-        return acknowledge(error, [])
-      }
-    }
-    return super.serverSideEmit(packet)
+  addSockets(options: BroadcastOptions, rooms: Room[]): void {
+    if (!isLocal(options)) this.#publish({ type: TYPE.join, data: { opts: toAudience(options), rooms } })
+    this.#local.addSockets.call(this.#current, options, rooms)
   }
 
-  override publish(message: Outgoing): void {
-    if (!this.#closing.signal.aborted) super.publish(message)
+  delSockets(options: BroadcastOptions, rooms: Room[]): void {
+    if (!isLocal(options)) this.#publish({ type: TYPE.leave, data: { opts: toAudience(options), rooms } })
+    this.#local.delSockets.call(this.#current, options, rooms)
   }
 
-  protected async doPublish(message: ClusterMessage): Promise<string> {
-    await this.#send(`all/${keyOf(this.#name)}`, message)
-    // The offset is for connection state recovery, which this adapter does not offer.
-    return ''
+  disconnectSockets(options: BroadcastOptions, close: boolean): void {
+    if (!isLocal(options)) this.#publish({ type: TYPE.disconnect, data: { opts: toAudience(options), close } })
+    this.#local.disconnectSockets.call(this.#current, options, close)
   }
 
-  protected doPublishResponse(requester: string, response: ClusterResponse): Promise<void> {
-    return this.#send(`server/${requester}`, response)
+  async fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
+    const own: Promise<unknown[]> = this.#local.fetchSockets.call(this.#current, options)
+    if (isLocal(options)) return own
+    const others: unknown[] = []
+    // As in Socket.IO's own adapters, a timeout of 0 means the default.
+    await this.#collect({ type: TYPE.fetchSockets, data: { opts: toAudience(options) } }, others, options.flags?.timeout || undefined)
+    return [...(await own), ...others]
   }
 
-  async #send(channel: string, message: ClusterMessage | ClusterResponse): Promise<void> {
-    try {
-      await this.#store.channel(channel).publish(pack(message))
-      this.#hasWarned = false
-    } catch (error) {
-      this.#report(error)
-    }
+  async allRooms(): Promise<Set<Room>> {
+    const found = [{ rooms: [...this.#current.rooms.keys()] }]
+    await this.#collect({ type: TYPE.fetchSockets, data: { opts: toAudience({ rooms: new Set() }), roomsOnly: true } }, found)
+    return new Set(found.flatMap(({ rooms }) => rooms))
   }
 
-  /** Receives until the adapter or its store is closed, and subscribes again after an error. */
-  async #run(): Promise<void> {
-    const { signal } = this.#closing
-    while (!signal.aborted) {
-      const attempt = new AbortController()
-      const end = (): void => attempt.abort()
-      signal.addEventListener('abort', end)
-      try {
-        const joining = this.#join(attempt.signal)
-        this.#joining = joining
-        await Promise.all(await joining)
-        this.close()
-      } catch (error) {
-        end()
-        if (isStopped(error)) this.close()
-        this.#report(error)
-        await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
-      }
-      signal.removeEventListener('abort', end)
-    }
-  }
-
-  /** Returns the loops that receive. The server's key is written after it has subscribed, so a server that has a key will respond. */
-  async #join(signal: AbortSignal): Promise<Promise<void>[]> {
-    const names = [`all/${keyOf(this.#name)}`, `server/${this.uid}`]
-    const subscriptions = await Promise.all(names.map((name) => this.#store.channel(name).subscribe({ signal })))
-    signal.throwIfAborted()
-    super.init()
-    this.#renewals ??= setInterval(
-      () => void this.#register().catch((error: unknown) => this.#report(error)),
-      this.#heartbeats.heartbeatInterval,
+  serverSideEmit(packet: unknown[]): void {
+    const acknowledge = packet.at(-1)
+    if (typeof acknowledge !== 'function') return this.#publish({ type: TYPE.serverSideEmit, data: { packet } })
+    const responses: unknown[] = []
+    this.#collect({ type: TYPE.serverSideEmit, data: { packet: packet.slice(0, -1) } }, responses).then(
+      () => process.nextTick(acknowledge, null, responses),
+      (error: unknown) => process.nextTick(acknowledge, error, responses),
     )
-    await this.#register()
-    return subscriptions.map((messages) => this.#receive(messages))
   }
 
-  async #register(): Promise<void> {
-    await this.#servers.put(this.uid, 'true', { ttlMs: toTtlMs(this.#heartbeats.heartbeatTimeout) })
+  #publish(command: SocketCommand): void {
+    void this.#instance.publish(this.#adapter, this.#instance.encode(this.#name, command))
   }
 
-  /** Tells the base class which servers exist now. */
-  async #discover(): Promise<void> {
-    await this.#joining
-    const listed = new Set<string>()
-    for await (const entry of this.#servers.entries({ prefix: '' }, { keysOnly: true })) listed.add(entry.keyText())
-    for (const uid of listed) this.#heardFrom(uid)
-    for (const uid of this.#listed) if (!listed.has(uid)) this.onMessage({ type: MessageType.ADAPTER_CLOSE, uid, nsp: this.#name })
-    this.#listed = listed
+  #collect(command: SocketCommand, results: unknown[], timeoutMs?: number): Promise<void> {
+    const message = this.#instance.encodeRequest(this.#name, command)
+    return this.#instance.request(this.#adapter, message, (result) => results.push(result), timeoutMs)
   }
+}
 
-  #heardFrom(uid: string): void {
-    this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.#name })
-  }
+const broadcastOf = (packet: unknown, options: BroadcastOptions): SocketCommand => ({
+  type: TYPE.broadcast,
+  data: { packet, opts: toAudience(options) },
+})
 
-  async #receive(messages: Watch<unknown>): Promise<void> {
-    for await (const message of messages) {
-      try {
-        this.#handle(unpack(message) as ClusterMessage)
-      } catch (error) {
-        this.#report(error)
-      }
-    }
-  }
-
-  #handle(message: ClusterMessage): void {
-    if (message.uid === this.uid) return
-    if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) return this.onMessage(message)
-    // The base class would add an offset to the event's arguments if the server has `connectionStateRecovery`.
-    const { packet, opts } = message.data
-    this.#heardFrom(message.uid)
-    super
-      .broadcast(packet, locally({ ...opts, rooms: new Set(opts.rooms), except: new Set(opts.except) }))
-      .catch((error: unknown) => this.#report(error))
-  }
-
-  /** Emits `error`. Without a listener it warns instead, once until a message has been published again. */
-  #report(error: unknown): void {
-    if (this.#closing.signal.aborted || isStopped(error)) return
-    if (this.listenerCount('error') > 0) return void this.emit('error', error)
-    if (!this.#hasWarned)
-      process.emitWarning(`Socket.IO namespace ${JSON.stringify(this.#name)} may have lost events: ${messageOf(error)}`, 'BalsaWarning')
-    this.#hasWarned = true
-  }
+export function openAdapter(LocalAdapter: typeof Adapter, instance: SocketInstance, namespace: SocketNamespace): SocketAdapter {
+  const adapter = new LocalAdapter(namespace)
+  const calls = new ClusterCalls(adapter, LocalAdapter.prototype, instance, namespace.name)
+  instance.open(namespace.name, adapter)
+  return Object.assign(adapter, {
+    uid: instance.uid,
+    close: calls.close.bind(calls),
+    broadcast: calls.broadcast.bind(calls),
+    broadcastWithAck: calls.broadcastWithAck.bind(calls),
+    serverCount: calls.serverCount.bind(calls),
+    addSockets: calls.addSockets.bind(calls),
+    delSockets: calls.delSockets.bind(calls),
+    disconnectSockets: calls.disconnectSockets.bind(calls),
+    fetchSockets: calls.fetchSockets.bind(calls),
+    allRooms: calls.allRooms.bind(calls),
+    serverSideEmit: calls.serverSideEmit.bind(calls),
+  })
 }

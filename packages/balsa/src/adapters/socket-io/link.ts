@@ -1,0 +1,153 @@
+/**
+ * A server's link to the others: one watch and one lease, however many namespaces it has. The watch covers all the adapter's keys, so every
+ * server sees arrivals, commands, responses and departures in one order. A server registers after its watch has started, and therefore
+ * receives every request that follows its key.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Watch, WatchEvent } from '@balsa/kv'
+import { CHANNEL_PREFIX } from '@balsa/kv/internal'
+import { BalsaError } from '@balsa/raft'
+import type { AdapterStore } from '../promised-store.js'
+import { ANONYMOUS, COMMANDS, type Envelope, INSTANCES, RESPONSES, type SocketCommand, type SocketResponse } from './messages.js'
+import { Registration } from './registration.js'
+import { isRosterKey, Roster } from './roster.js'
+
+const RETRY_MS = 1000
+
+export interface Heartbeats {
+  readonly heartbeatInterval: number
+  readonly heartbeatTimeout: number
+}
+
+/** Messages arrive with their binary data still packed. */
+export interface LinkListener {
+  onCommand(command: SocketCommand & Envelope, roster: Roster): void
+  onResponse(response: SocketResponse & Envelope): void
+  onDeparture(uid: string): void
+  /** `leaseForOldServers` may have changed. Also called at each heartbeat. */
+  onListingDue(): void
+  /** The link is down, and misses messages until it has joined again. */
+  onInterrupted(error: unknown): void
+  onError(error: unknown): void
+}
+
+export class ServerLink {
+  readonly #store: AdapterStore
+  readonly #uid: string
+  readonly #heartbeats: Heartbeats
+  readonly #listener: LinkListener
+  readonly #closing = new AbortController()
+  #registration: Registration | null = null
+  #roster = new Roster()
+  #joining: Promise<unknown> | null = null
+
+  constructor(store: AdapterStore, uid: string, heartbeats: Heartbeats, listener: LinkListener) {
+    this.#store = store
+    this.#uid = uid
+    this.#heartbeats = heartbeats
+    this.#listener = listener
+    void this.#run()
+  }
+
+  /** Null while the link is up. Otherwise the current attempt to join, or the last one if that has failed. */
+  get joining(): Promise<unknown> | null {
+    return this.#joining
+  }
+
+  /** This server's lease, if it has one and servers of 0.6.0 are running. */
+  get leaseForOldServers(): bigint | null {
+    return this.#roster.hasOldServers ? (this.#registration?.lease ?? null) : null
+  }
+
+  close(): void {
+    this.#registration?.end()
+    this.#closing.abort()
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#closing
+    while (!signal.aborted) {
+      const error = await this.#attempt().catch((failure: unknown) => failure)
+      if (signal.aborted) return
+      this.#listener.onInterrupted(error)
+      // A link that was up joins again at once.
+      if (this.#joining === null) continue
+      if (error instanceof BalsaError && error.code === 'STOPPED') return
+      await sleep(RETRY_MS, undefined, { signal, ref: false }).catch(() => undefined)
+    }
+  }
+
+  /** Joins, and receives until the watch ends. Then it gives up the key, so that no server awaits a response to a request that it missed. */
+  async #attempt(): Promise<never> {
+    const registration = new Registration(this.#store, INSTANCES + this.#uid, this.#heartbeats.heartbeatTimeout)
+    const joining = this.#join(registration)
+    this.#registration = registration
+    this.#joining = joining
+    const events = await joining
+    this.#joining = null
+    this.#listener.onListingDue()
+    const heartbeats = setInterval(() => this.#heartbeat(), this.#heartbeats.heartbeatInterval).unref()
+    try {
+      for await (const event of events) this.#receive(event)
+      throw new BalsaError('STOPPED', 'the store is closed')
+    } finally {
+      clearInterval(heartbeats)
+      registration.end()
+    }
+  }
+
+  async #join(registration: Registration): Promise<Watch<WatchEvent>> {
+    const events = await this.#store.startWatch({ prefix: '' }, { signal: this.#closing.signal })
+    try {
+      // The watch repeats the changes that precede this read, which leads to the same roster.
+      this.#roster = await Roster.read(this.#store)
+      await registration.renew()
+      return events
+    } catch (error) {
+      registration.end()
+      await events.close()
+      throw error
+    }
+  }
+
+  #heartbeat(): void {
+    // A failed renewal loses no message, and the next heartbeat repeats it.
+    this.#registration?.renew().then(
+      () => this.#listener.onListingDue(),
+      () => undefined,
+    )
+  }
+
+  #receive(event: WatchEvent): void {
+    if (event.type === 'progress') return
+    const key = Buffer.from(event.key).toString()
+    try {
+      if (event.type === 'delete') this.#deleted(key)
+      else if (isRosterKey(key)) this.#arrived(key, event.entry.text())
+      else if (key.startsWith(CHANNEL_PREFIX + COMMANDS))
+        this.#listener.onCommand(event.entry.json() as SocketCommand & Envelope, this.#roster)
+      else if (this.#isResponseKey(key)) this.#listener.onResponse(event.entry.json() as SocketResponse & Envelope)
+    } catch (error) {
+      this.#listener.onError(error)
+    }
+  }
+
+  /** A server of 0.6.0 responds to a request's `uid`, which is ANONYMOUS. */
+  #isResponseKey(key: string): boolean {
+    return [this.#uid, ANONYMOUS].some((uid) => key === CHANNEL_PREFIX + RESPONSES + uid)
+  }
+
+  #arrived(key: string, value: string): void {
+    const hadOldServers = this.#roster.hasOldServers
+    this.#roster.put(key, value)
+    if (this.#roster.hasOldServers !== hadOldServers) this.#listener.onListingDue()
+  }
+
+  #deleted(key: string): void {
+    const uid = this.#roster.delete(key)
+    if (uid === this.#uid) {
+      this.#registration?.lost()
+      this.#heartbeat()
+    } else if (uid !== null) this.#listener.onDeparture(uid)
+  }
+}

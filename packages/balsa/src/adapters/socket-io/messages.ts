@@ -1,0 +1,107 @@
+/**
+ * The keys and messages of the Socket.IO adapter, below its prefix.
+ *
+ *     instances/UID             a key for each server, on its lease
+ *     channel all/NAMESPACE     commands. One that has a `requestId` is a request, to which every server responds
+ *     channel server/UID        the responses to that server's requests
+ *     servers/DIGEST/UID        a key for each namespace of a server of 0.6.0 (see legacy/socket-listing.ts)
+ *
+ * Messages extend the format of Socket.IO's `ClusterAdapter`, which 0.6.0 runs. That class awaits responses from every `uid` that it has
+ * seen, except ANONYMOUS. So messages have that `uid`, and name their sender in `from`. Only a server's final response has its own `uid`.
+ */
+import { BalsaError, messageOf } from '@balsa/raft'
+import type { BroadcastFlags, BroadcastOptions } from 'socket.io-adapter'
+import { keyOf } from '../adapter-store.js'
+import { pack } from '../binary-json.js'
+
+export const INSTANCES = 'instances/'
+export const COMMANDS = 'all/'
+export const RESPONSES = 'server/'
+export const ANONYMOUS = 'emitter'
+
+export const TYPE = {
+  broadcast: 3,
+  join: 4,
+  leave: 5,
+  disconnect: 6,
+  fetchSockets: 7,
+  sockets: 8,
+  serverSideEmit: 9,
+  serverAck: 10,
+  clientCount: 11,
+  clientAck: 12,
+  namespaceClosed: 13,
+  /** The server lacks the namespace, or has failed with `error`. Servers of 0.6.0 ignore this type. */
+  noResult: 100,
+} as const
+
+/** The sockets that a command applies to. */
+export interface Audience {
+  readonly rooms: readonly string[]
+  readonly except: readonly string[]
+  readonly flags: BroadcastFlags
+}
+
+interface Body<Name extends keyof typeof TYPE, Data = unknown> {
+  readonly type: (typeof TYPE)[Name]
+  readonly data: Readonly<Data & { requestId?: string }>
+}
+
+export type SocketCommand =
+  | Body<'broadcast', { opts: Audience; packet: unknown }>
+  | Body<'join' | 'leave', { opts: Audience; rooms: string[] }>
+  | Body<'disconnect', { opts: Audience; close: boolean }>
+  | Body<'fetchSockets', { opts: Audience; roomsOnly?: true }>
+  | Body<'serverSideEmit', { packet: unknown[] }>
+  | Body<'namespaceClosed'>
+
+export type SocketResponse =
+  | Body<'sockets', { sockets: unknown[]; more?: boolean; total?: number }>
+  | Body<'serverAck' | 'clientAck', { packet: unknown }>
+  | Body<'clientCount', { clientCount: number }>
+  | Body<'noResult', { error?: string }>
+
+export interface Envelope {
+  readonly nsp: string
+  readonly uid: string
+  /** Absent in the messages of 0.6.0 and of an emitter. */
+  readonly from?: string
+}
+
+/** A copy of a message, which later changes to the application's objects do not affect. */
+export interface EncodedMessage {
+  readonly channel: string
+  readonly json: unknown
+  readonly bytes: number
+}
+
+/** @throws INVALID if JSON cannot hold the value. */
+export function toJson(value: unknown): Omit<EncodedMessage, 'channel'> {
+  try {
+    const json = pack(value)
+    return { json, bytes: Buffer.byteLength(JSON.stringify(json)) }
+  } catch (cause) {
+    throw new BalsaError('INVALID', `cannot encode the Socket.IO message: ${messageOf(cause)}`, {
+      cause,
+      hint: 'Use JSON values and binary data, without a BigInt or a circular reference.',
+    })
+  }
+}
+
+export const encodeCommand = (message: SocketCommand & Envelope): EncodedMessage => ({
+  channel: COMMANDS + keyOf(message.nsp),
+  ...toJson(message),
+})
+
+export function encodeResponse(request: Envelope, requestId: string, from: string, { type, data }: SocketResponse): EncodedMessage {
+  const uid = 'more' in data && data.more ? ANONYMOUS : from
+  return { channel: RESPONSES + senderOf(request), ...toJson({ type, data: { ...data, requestId }, nsp: request.nsp, uid, from }) }
+}
+
+export const senderOf = ({ from, uid }: Envelope): string => from ?? uid
+
+export const toAudience = ({ rooms, except = new Set(), flags = {} }: BroadcastOptions): Audience => ({
+  rooms: [...rooms],
+  except: [...except],
+  flags,
+})

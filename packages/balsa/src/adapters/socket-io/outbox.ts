@@ -1,0 +1,115 @@
+/**
+ * Feeds messages to the store, a window at a time and in order. `io.emit` has no back-pressure, so a burst waits here, where it delays no
+ * other call of the store and uses up no deadline.
+ */
+import { BalsaError, Fifo } from '@balsa/raft'
+import type { AdapterStore } from '../promised-store.js'
+import type { AcceptedWork } from './accepted-work.js'
+import type { EncodedMessage } from './messages.js'
+
+const MIB = 1024 * 1024
+const WINDOW_WRITES = 128
+const WINDOW_BYTES = MIB
+const MAX_WAITING_BYTES = 256 * MIB
+/** What a waiting write counts for besides its JSON. */
+const OVERHEAD_BYTES = 1024
+
+export interface SendOptions {
+  /** Passes the writes that wait. This is for responses, whose requester's timeout is running. */
+  readonly isUrgent?: boolean
+  /** Called when the write is handed to the store. */
+  readonly onStart?: () => void
+}
+
+interface WaitingWrite extends SendOptions {
+  readonly id: number
+  readonly bytes: number
+  write(): Promise<unknown>
+  resolve(): void
+  reject(error: unknown): void
+}
+
+const hasTimedOut = (error: unknown): boolean => error instanceof BalsaError && ['DEADLINE', 'OUTCOME_UNKNOWN'].includes(error.code)
+
+export class Outbox {
+  readonly #store: AdapterStore
+  readonly #work: AcceptedWork
+  readonly #urgent = new Fifo<WaitingWrite>()
+  readonly #ordinary = new Fifo<WaitingWrite>()
+  readonly #inFlight = { writes: 0, bytes: 0 }
+  #waitingBytes = 0
+  #lastId = 0
+  #pauses = 0
+
+  constructor(store: AdapterStore, work: AcceptedWork) {
+    this.#store = store
+    this.#work = work
+  }
+
+  publish({ channel, json, bytes }: EncodedMessage, options: SendOptions = {}): Promise<void> {
+    return this.add(() => this.#store.channel(channel).publish(json), bytes, options)
+  }
+
+  /** Rejects with the error of the write, or with OVERLOADED if too many are waiting. */
+  add(write: () => Promise<unknown>, bytes = 0, options: SendOptions = {}): Promise<void> {
+    if (this.#waitingBytes >= MAX_WAITING_BYTES) return Promise.reject(overloaded())
+    const line = options.isUrgent === true ? this.#urgent : this.#ordinary
+    const written = new Promise<void>((resolve, reject) => line.push({ ...options, id: ++this.#lastId, bytes, write, resolve, reject }))
+    this.#waitingBytes += bytes + OVERHEAD_BYTES
+    this.#work.add(written)
+    this.#fillWindow()
+    return written
+  }
+
+  /** Starts no write until `condition` has settled. */
+  pauseUntil(condition: Promise<unknown>): void {
+    const resume = (): void => {
+      this.#pauses -= 1
+      this.#fillWindow()
+    }
+    this.#pauses += 1
+    condition.then(resume, resume)
+  }
+
+  #fillWindow(): void {
+    while (this.#pauses === 0 && this.#inFlight.writes < WINDOW_WRITES && this.#inFlight.bytes < WINDOW_BYTES) {
+      const next = this.#take(this.#urgent) ?? this.#take(this.#ordinary)
+      if (next === undefined) return
+      void this.#send(next)
+    }
+  }
+
+  #take(line: Fifo<WaitingWrite>): WaitingWrite | undefined {
+    const first = line.shift()
+    if (first !== undefined) this.#waitingBytes -= first.bytes + OVERHEAD_BYTES
+    return first
+  }
+
+  async #send(next: WaitingWrite): Promise<void> {
+    const lastWaitingId = this.#lastId
+    this.#inFlight.writes += 1
+    this.#inFlight.bytes += next.bytes
+    next.onStart?.()
+    try {
+      await next.write()
+      next.resolve()
+    } catch (error) {
+      next.reject(error)
+      if (hasTimedOut(error)) this.#dropThrough(lastWaitingId, error)
+    }
+    this.#inFlight.writes -= 1
+    this.#inFlight.bytes -= next.bytes
+    this.#fillWindow()
+  }
+
+  /** Fails the writes that have waited through another write's whole deadline, so that an outage builds no backlog of stale events. */
+  #dropThrough(id: number, cause: unknown): void {
+    const error = new BalsaError('DEADLINE', 'the Socket.IO message was not sent, because an earlier one timed out', { cause })
+    for (const line of [this.#urgent, this.#ordinary]) while ((line.first?.id ?? Infinity) <= id) this.#take(line)?.reject(error)
+  }
+}
+
+const overloaded = (): BalsaError =>
+  new BalsaError('OVERLOADED', `${MAX_WAITING_BYTES / MIB} MiB of Socket.IO messages are already waiting for the store`, {
+    hint: 'Combine events, or emit once to a room instead of to each of its users.',
+  })
