@@ -15,6 +15,11 @@ it('carries every JSON value as JSON does, also text that looks like packed byte
   expect(carried(lossy)).toEqual(JSON.parse(JSON.stringify(lossy)))
 })
 
+it('carries a property named __proto__ as data', () => {
+  const text = '{"__proto__":{"admin":true}}'
+  expect(JSON.stringify(carried(JSON.parse(text)))).toBe(text)
+})
+
 it('carries every kind of bytes as a Buffer', () => {
   const bytes = Uint8Array.of(1, 2, 3, 4)
   const all = [Buffer.from(bytes), bytes.buffer, bytes.subarray(1, 3), new DataView(bytes.buffer, 3)]

@@ -7,8 +7,13 @@ import { types } from 'node:util'
 const BINARY = '\0b'
 const TEXT = '\0t'
 
-const mapValues = (object: object, map: (value: unknown) => unknown): unknown =>
-  Array.isArray(object) ? object.map(map) : Object.fromEntries(Object.entries(object).map(([name, value]) => [name, map(value)]))
+function mapValues(object: object, map: (value: unknown) => unknown): unknown {
+  if (Array.isArray(object)) return object.map(map)
+  // Copy first, so that assigning to a property named `__proto__` does not set the prototype.
+  const copy: Record<string, unknown> = { ...object }
+  for (const name of Object.keys(copy)) copy[name] = map(copy[name])
+  return copy
+}
 
 export function pack(value: unknown): unknown {
   if (typeof value === 'string') return value.startsWith('\0') ? TEXT + value : value

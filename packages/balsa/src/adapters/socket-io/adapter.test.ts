@@ -70,6 +70,19 @@ describe('broadcasts', () => {
     expect(bob.events).toEqual(Array.from({ length: 1000 }, (_, at) => ({ at })))
   })
 
+  it('are reported as missed if the watch fails, and then arrive again', async () => {
+    const store = await openStore()
+    const [startWatch, failing] = [store.startWatch.bind(store), new AbortController()]
+    vi.spyOn(store, 'startWatch').mockImplementationOnce((selection) => startWatch(selection, { signal: failing.signal }))
+    const { a, b, ann, bob } = await twoServers(store)
+    failing.abort()
+    await once(a.io.of('/').adapter, 'error')
+    for (const { io } of [a, b]) expect(idsOf(await io.fetchSockets())).toEqual(idsOf([ann, bob]))
+    b.io.emit('news', 'again')
+    await eventually(() => ann.events, ['again'])
+    expect(await store.leases()).toHaveLength(2)
+  })
+
   it('go on after a malformed message', async () => {
     const store = await openStore()
     const { a, b, bob } = await twoServers(store)

@@ -16,7 +16,7 @@ type Send = (nsp: string, command: SocketCommand) => Promise<void>
 export function emitterOn(outbox: Outbox): SocketEmitter {
   const warning = new LossWarning()
   const send: Send = (nsp, command) => {
-    const published = outbox.publish(encodeCommand({ ...command, nsp, uid: ANONYMOUS }))
+    const published = outbox.publish(encodeCommand({ nsp, uid: ANONYMOUS, ...command }))
     // This also handles the rejection, for callers that do not await.
     published.then(
       () => warning.published(),

@@ -93,7 +93,7 @@ export class SocketInstance {
 
   /** @throws INVALID if JSON cannot hold the command. */
   encode(nsp: string, command: SocketCommand): EncodedMessage {
-    return encodeCommand({ ...command, nsp, uid: ANONYMOUS, from: this.uid })
+    return encodeCommand({ nsp, uid: ANONYMOUS, from: this.uid, ...command })
   }
 
   encodeRequest(nsp: string, { type, data }: SocketCommand): EncodedRequest {

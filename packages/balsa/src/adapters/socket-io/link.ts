@@ -125,8 +125,8 @@ export class ServerLink {
       if (event.type === 'delete') this.#deleted(key)
       else if (isRosterKey(key)) this.#arrived(key, event.entry.text())
       else if (key.startsWith(CHANNEL_PREFIX + COMMANDS))
-        this.#listener.onCommand(event.entry.json() as SocketCommand & Envelope, this.#roster)
-      else if (this.#isResponseKey(key)) this.#listener.onResponse(event.entry.json() as SocketResponse & Envelope)
+        this.#listener.onCommand(event.entry.json<SocketCommand & Envelope>(), this.#roster)
+      else if (this.#isResponseKey(key)) this.#listener.onResponse(event.entry.json<SocketResponse & Envelope>())
     } catch (error) {
       this.#listener.onError(error)
     }
