@@ -76,10 +76,12 @@ for (const kind of ['embedded', 'balsa', 'etcd']) {
 test('runs the examples of socket-io.md', async (t) => {
   const { api } = await library(t)
   const store = await api.openStore({ dataDir: newDirectory() })
-  const { io } = await evaluate(`${codeOf('docs/socket-io.md', 'js')}\nexport { io }`, { store, httpServer: createServer() })
-  t.after(() => io.close())
+  const scope = { store, httpServer: createServer(), process: new EventEmitter() }
+  const { io } = await evaluate(`${codeOf('docs/socket-io.md', 'js')}\nexport { io }`, scope)
   assert.deepEqual(await io.fetchSockets(), [])
-  assert.equal((await store.range({ prefix: 'socket.io/servers/' })).count, 1)
+  assert.equal((await store.range({ prefix: 'socket.io/instances/' })).count, 1)
+  scope.process.emit('SIGTERM')
+  assert.equal(await store.stopped, null)
 })
 
 test('runs the examples of adapters.md', async (t) => {
