@@ -41,6 +41,7 @@ export default {
         'tests/compat/runtime-smoke.mjs',
         'tests/compat/containers/buyers.mjs',
         'tests/compat/redis/application.mjs',
+        'tests/compat/redis/socket-worker.mjs',
         'tests/release/record-fixtures.mjs',
         'tests/release/workloads/measure.mjs',
         'bench/load/app-calls.mjs',

@@ -10,6 +10,7 @@ import { fromCondaForge } from './programs.mjs'
 import { adapters } from './redis/adapters.mjs'
 import { rows } from './redis/rows.mjs'
 import { sequences } from './redis/sequences.mjs'
+import { sockets } from './redis/sockets.mjs'
 import { versions } from './redis/versions.mjs'
 
 const FRAMEWORKS = [
@@ -23,7 +24,7 @@ const FRAMEWORKS = [
   '@fastify/rate-limit@11.3.0',
 ]
 const COUNTERPARTS = ['redis@6.4.0', 'ioredis@6.2.0', '@socket.io/redis-adapter@8.3.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1']
-const PARTS = ['rows', 'sequences', 'adapters', 'versions']
+const PARTS = ['rows', 'sequences', 'adapters', 'versions', 'sockets']
 const wanted = process.env['REDIS']?.split(',') ?? PARTS
 
 export async function prepare() {
@@ -53,6 +54,7 @@ export async function run({ cluster, checks, directory }) {
     await store.close()
     if (wanted.includes('adapters')) await adapters(project, valkey.endpoint)
     if (wanted.includes('versions')) await versions(project.setup)
+    if (wanted.includes('sockets')) await sockets(project.setup, valkey.endpoint)
   } finally {
     redis.disconnect()
     await valkey.close()
