@@ -1,4 +1,4 @@
-/** Runs socket-worker.mjs under `node:cluster`, with this process as the primary. Each worker has its own port, so a check can choose one. */
+/** Runs socket-worker.mjs under `node:cluster`, with this process as the primary. Each worker has its own port. */
 import assert from 'node:assert/strict'
 import cluster from 'node:cluster'
 import { once } from 'node:events'

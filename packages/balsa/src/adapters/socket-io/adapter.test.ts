@@ -80,6 +80,8 @@ describe('broadcasts', () => {
     for (const { io } of [a, b]) expect(idsOf(await io.fetchSockets())).toEqual(idsOf([ann, bob]))
     b.io.emit('news', 'again')
     await eventually(() => ann.events, ['again'])
+    // Let the keys of the channels expire, which have leases too.
+    await store.advance(1000)
     expect(await store.leases()).toHaveLength(2)
   })
 

@@ -111,7 +111,7 @@ export class SocketInstance {
     return published
   }
 
-  /** Resolves when every living server has responded. A given timeout starts now, and the default one when the request leaves the outbox. */
+  /** Resolves when every living server has responded. A given timeout starts now, and the default when the request leaves the outbox. */
   request(
     adapter: Adapter,
     message: EncodedRequest,

@@ -77,7 +77,7 @@ export class ServerLink {
     }
   }
 
-  /** Joins, and receives until the watch ends. Then it gives up the key, so that no server awaits a response to a request that it missed. */
+  /** Joins, and receives until the watch ends. Then gives up the key, so that no server awaits a response to a request that it missed. */
   async #attempt(): Promise<never> {
     const registration = new Registration(this.#store, INSTANCES + this.#uid, this.#heartbeats.heartbeatTimeout)
     const joining = this.#join(registration)
