@@ -57,9 +57,10 @@ function welcome(socket) {
   const { user, onLeave } = socket.handshake.auth
   socket.data.user = user
   socket.join(`user:${user}`)
+  if (onLeave === undefined) socket.join('observers')
   socket.on('disconnect', async () => {
     if (onLeave === 'ask' && (await socket.nsp.in(`user:${user}`).fetchSockets()).length > 0) return
-    if (onLeave !== undefined) socket.nsp.emit('news', `${user} left`)
+    if (onLeave !== undefined) socket.nsp.to('observers').emit('news', `${user} left`)
   })
 }
 io.on('connection', welcome).on('name', (reply) => reply(name))
