@@ -3,6 +3,7 @@
 
 /** Unit test files and folders that take several seconds each. `npm run test:full` runs these, and `npm test` all others. */
 export const SLOW_TESTS = [
+  'packages/balsa/src/adapters/socket-io/adapter.test.ts',
   'packages/balsa/src/call-order.test.ts',
   'packages/balsa/src/cli/commands/data.test.ts',
   'packages/balsa/src/cli/commands/member.test.ts',
@@ -16,6 +17,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/convenience-calls.test.ts',
   'packages/balsa/src/embedded/corruption.test.ts',
   'packages/balsa/src/embedded/store-options.test.ts',
+  'packages/balsa/src/etcd-watches.test.ts',
   'packages/balsa/src/expiring-keys.test.ts',
   'packages/balsa/src/failed-storage.test.ts',
   'packages/balsa/src/jobs/features.test.ts',
@@ -91,6 +93,7 @@ export const SLOW_TESTS = [
   'packages/service/src/background/downtime.test.ts',
   'packages/service/src/call-order.test.ts',
   'packages/service/src/member-service.test.ts',
+  'packages/service/src/stalls.test.ts',
   'packages/service/src/store/lag-watch.test.ts',
   'packages/service/src/store/pending-writes.test.ts',
   'packages/service/src/store/read-clock.test.ts',

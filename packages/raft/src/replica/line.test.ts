@@ -52,7 +52,7 @@ it('begins, times out and aborts the same calls as an array does', () => {
 
 it('refuses no call of a burst that fits into its deadline, however long single turns take', () => {
   fc.assert(
-    fc.property(fc.array(fc.constantFrom(1, 1, 50, 3000), { size: 'medium' }), (turnsMs) => {
+    fc.property(fc.array(fc.constantFrom<number>(1, 1, 50, 3000), { size: 'medium' }), (turnsMs) => {
       const { outcomes, add, serve } = setup()
       for (const _ of turnsMs) add(turnsMs.reduce((sum, ms) => sum + ms))
       for (const ms of turnsMs) serve(ms)

@@ -178,7 +178,7 @@ it.each([2, 3, 10])('if one function in %i waits, the line loses at most one of 
 it('functions that wait run side by side while they leave the busy key alone, and still see its changes', async () => {
   const { store, clock, sleep } = await setup()
   const copy = (at: number) =>
-    store.json<number>().updateMany(['k', `doc/${at}`], ([k = 0]) => sleep(500).then(() => [at === 50 ? 1 : undefined, k]))
+    store.json<number>().updateMany(['k', `doc/${at}`], async ([k = 0]) => (await sleep(500), [at === 50 ? 1 : undefined, k]))
   const results = await clock.settled(Promise.all(Array.from({ length: 100 }, (_, at) => copy(at))))
   expect(results.map(([, doc]) => doc)).toEqual(results.map((_, at) => Number(at > 50)))
 })

@@ -146,7 +146,7 @@ export class Round implements RoundControl {
       this.#written = this.#write(waiting, run, outcome.changes).then(async (isWritten) => (await earlier) && isWritten)
       return
     }
-    // No write confirms this result, so it needs entries of one moment. The next round reads those, and keeps the result if they are the same.
+    // No write confirms this result, so it needs entries of one moment. The next round reads those, and keeps it if they match.
     if (!this.#keys.areOfOneMoment(waiting.update)) return this.end()
     this.#written = earlier.then((areWritten) => {
       if (!areWritten) return false

@@ -11,7 +11,7 @@ export interface RoundControl {
   end(): void
 }
 
-/** An update from its call to its outcome. It fails at its deadline or signal, unless its write is in flight: that reports its own outcome. */
+/** A pending update. It fails at its deadline or signal, unless its write is in flight: that reports its own outcome. */
 export class WaitingUpdate extends PendingCall {
   readonly update: Update
   readonly result: Promise<Entries>

@@ -173,7 +173,7 @@ describe('a function that waits', () => {
     const json = store.json<number>()
     const expected: Record<string, number> = { a: 0, b: 0, c: 0 }
     const call = (depth: number): Promise<unknown> => {
-      const keys = random.pick([['a'], ['b'], ['c'], ['a', 'b'], ['c', 'b'], ['c', 'a']])
+      const keys = random.pick<string[]>([['a'], ['b'], ['c'], ['a', 'b'], ['c', 'b'], ['c', 'a']])
       if (random.bool(0.2)) return json.getMany(keys)
       const by = random.int(3)
       for (const key of keys) expected[key] = Number(expected[key]) + by

@@ -3,8 +3,8 @@
  *
  * - A read waits until the writes and updates of its keys have ended. Nothing waits for a read.
  * - An update waits until the writes and updates that share a key with it have ended.
- * - A write waits until the updates that share a key with it have ended. It need not wait for the end of a write, because the cluster applies
- *   writes in the order in which they were sent. etcd does not, so there a write also waits for those that share a key with it.
+ * - A write waits until the updates that share a key with it have ended. The cluster applies writes in the order in which they were sent.
+ *   etcd does not, so there a write also waits for the end of the writes that share a key with it.
  * - A write waits until all earlier writes have been sent, except on etcd. An update does not, or pairs of an update and a write would run
  *   one at a time, whatever their keys.
  * - Writes and updates wait until all earlier watches have started.
