@@ -1,6 +1,6 @@
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
-import { Budget, type ConvenienceEnvironment } from './budget.js'
+import { Budget } from './budget.js'
 
 it.each([
   [1, [2, 4, 8]],
@@ -8,7 +8,7 @@ it.each([
 ])('after %i wasted writes, the mean pauses are %j ms', async (wastedWrites, expected) => {
   const clock = new ManualClock()
   const environment = { clock, random: { next: () => 0.5 }, defaultDeadlineMs: 10_000 }
-  const budget = new Budget(environment as unknown as ConvenienceEnvironment, 'update', {})
+  const budget = new Budget(environment, 'update', {})
   const pauses = []
   for (let retry = 0; retry < expected.length; retry++) {
     const startMs = clock.now()

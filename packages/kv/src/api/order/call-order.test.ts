@@ -161,7 +161,7 @@ describe('a function that waits', () => {
 
   it('and only reads a shared key costs the updates behind it no deadline', async () => {
     const { store, clock, sleep } = await setup()
-    const price = (at: number) => store.updateMany(['rates', `item/${at}`], () => sleep(4000).then(() => [undefined, '']))
+    const price = (at: number) => store.updateMany(['rates', `item/${at}`], async () => (await sleep(4000), [undefined, '']))
     const calls = Array.from({ length: 30 }, (_, at) => sleep(300 * at).then(() => price(at)))
     expect(await clock.settled(Promise.all(calls))).toHaveLength(30)
   })
