@@ -20,6 +20,12 @@ export class RoundKeys {
     return names.map((name) => this.#known.get(name) as Seen)
   }
 
+  /** The size of the values that these updates would see. */
+  bytesOf(updates: readonly Update[]): number {
+    const values = updates.flatMap((update) => this.of(update)).map((seen) => (isPredicted(seen) ? seen.predicted : seen.entry?.value))
+    return values.reduce((sum, value) => sum + (value?.length ?? 0), 0)
+  }
+
   /** Whether the entries that the function saw are the latest known, and its write would confirm each value that was predicted. */
   canConfirm(update: Update, { seen, outcome, hasPaused }: FunctionRun): boolean {
     return this.of(update).every((known, at) => {

@@ -182,3 +182,15 @@ it('functions that wait run side by side while they leave the busy key alone, an
   const results = await clock.settled(Promise.all(Array.from({ length: 100 }, (_, at) => copy(at))))
   expect(results.map(([, doc]) => doc)).toEqual(results.map((_, at) => Number(at > 50)))
 })
+
+it.each([
+  [10, [8, 8]],
+  [50_000, [8, 1, 2, 4, 1]],
+])('through a conflict, the rounds of 8 updates with documents of %i bytes have the sizes %j', async (bytes, sizes) => {
+  const { store, rival, clock, queries } = await setup()
+  clock.setTimer(1.5 * ROUND_TRIP_MS, () => void rival.put('k', 'rival'))
+  await clock.settled(
+    Promise.all(Array.from({ length: 8 }, (_, at) => store.updateMany(['k', `doc/${at}`], () => ['', 'x'.repeat(bytes)]))),
+  )
+  expect(queries.map((query) => query.match(/doc\//g)?.length)).toEqual(sizes)
+})

@@ -20,6 +20,8 @@ import type { RoundControl, WaitingUpdate } from './waiting-update.js'
 
 /** A transaction's condition repeats each predicted value, so no function runs on a larger one. */
 const MAX_PREDICTED_BYTES = 64 * 1024
+/** A conflict is cheap if the updates that must be repeated have at most this many bytes of values. */
+const MAX_WASTED_BYTES = 256 * 1024
 
 type RunFunction = (waiting: WaitingUpdate, seen: readonly Seen[]) => FunctionRun
 
@@ -40,6 +42,7 @@ export class Round implements RoundControl {
   #lastLink: ChainLink | null = null
   #readMs = 0
   #isOver = false
+  #hasConflict = false
   #hasLostKey = false
 
   constructor(environment: ConvenienceEnvironment, updates: readonly WaitingUpdate[], limits: RoundLimits, runFunction: RunFunction) {
@@ -65,7 +68,10 @@ export class Round implements RoundControl {
       else if (run.hasPaused) this.#runAhead(this.#updates.slice(at + 1))
     }
     await this.#written
-    this.#limits.roundEnded(this.#updates.length, this.#updates.filter(({ isSettled }) => isSettled).length)
+    const left = this.#updates.filter(({ isSettled }) => !isSettled)
+    // Processes that compete for a key need large rounds, because only one of them wins at a time. So a cheap conflict keeps the size.
+    const isCheapConflict = this.#hasConflict && this.#keys.bytesOf(left.map(({ update }) => update)) <= MAX_WASTED_BYTES
+    if (!isCheapConflict) this.#limits.roundEnded(this.#updates.length, this.#updates.length - left.length)
     // Another process keeps writing the key. An update whose budget ends meanwhile fails by itself.
     if (this.#hasLostKey) await this.#first.update.budget.backOff(this.#writes).catch(() => undefined)
   }
@@ -171,7 +177,8 @@ export class Round implements RoundControl {
         return true
       }
       waiting.conflicts += 1
-      this.#hasLostKey ||= waiting === this.#first && waiting.conflicts > 1
+      this.#hasConflict = true
+      this.#hasLostKey ||= waiting === this.#first && (waiting.conflicts > 1 || this.#updates.length > 1)
       waiting.waitAgain()
     } catch (error) {
       // A refusal may be due to an earlier write, which has failed, or whose predicted values make the transaction too large.
