@@ -100,7 +100,7 @@ export class CommandExecutor {
   /** Returns why a write that its session has accepted must not run, or null. */
   #recordedRefusal(writes: StoreWrites, command: WriteCommand): RefusalCode | null {
     const { stamp } = command
-    if (stamp?.dependsOn !== undefined && !this.#sessions.hasSucceeded(stamp.session, stamp.dependsOn)) return 'COMPARE_FAILED'
+    if (stamp !== null && this.#sessions.mustSkip(stamp)) return 'COMPARE_FAILED'
     return refusalOf(command, writes.cluster.version)?.code ?? null
   }
 }

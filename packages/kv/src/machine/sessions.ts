@@ -1,5 +1,6 @@
 import { invariant } from '@balsa/raft'
 import type { WriteStamp } from '../model/command.js'
+import { hasRun, hasSucceeded } from '../model/dependencies.js'
 import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN_SESSION_TTL_MS } from '../model/limits.js'
 import { type CommandResult, type RefusalCode, responseBytesOf } from '../model/result.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
@@ -248,10 +249,10 @@ export class SessionTable {
     return this.#results < this.#limits.results || this.#evictForResults(session) ? 'execute' : { refused: 'SESSION_LIMIT' }
   }
 
-  /** Whether the session holds a result for this sequence number, of a transaction whose conditions held. */
-  hasSucceeded(id: number, sequence: number): boolean {
-    const result = this.#sessions.get(id)?.results.get(sequence)
-    return result?.type === 'txn' && result.succeeded
+  /** Whether the write must be skipped, because the session lacks a result that its stamp asks for. */
+  mustSkip({ session, dependsOn, follows }: WriteStamp): boolean {
+    const resultOf = (sequence: number): CommandResult | undefined => this.#sessions.get(session)?.results.get(sequence)
+    return (dependsOn !== undefined && !hasSucceeded(resultOf(dependsOn))) || (follows !== undefined && !hasRun(resultOf(follows)))
   }
 
   /**

@@ -15,6 +15,17 @@ const expected = fc.oneof(
   fc.record({ modRevision: natural, value: fc.option(bytes) }),
   fc.record({ modRevision: fc.constant(null), value: bytes }),
 )
+const dependentStamp = fc
+  .tuple(stamp, fc.subarray(['dependsOn', 'follows'], { minLength: 1 }), natural)
+  .map(
+    ([one, fields, number]) =>
+      one && {
+        ...one,
+        isOrdered: true,
+        ...Object.fromEntries(fields.map((name, at) => [name, Math.floor(number / (at + 1)) % one.sequence])),
+      },
+  )
+
 const plain: fc.Arbitrary<Command> = fc.oneof(
   fc.record({ type: fc.constant('openSession' as const), ttlMs: natural, clientNonce: fc.uint8Array({ minLength: 16, maxLength: 16 }) }),
   fc.record({ type: fc.constantFrom('closeSession' as const, 'keepAlive' as const), session: positive }),
@@ -36,10 +47,16 @@ const plain: fc.Arbitrary<Command> = fc.oneof(
     ttlMs: natural,
     isWindow: fc.constant(true),
   }),
+  fc.record({ type: fc.constant('txn' as const), stamp: dependentStamp, txn: fc.constant({ compares: [], success: [], failure: [] }) }),
+  fc.record({ type: fc.constant('put' as const), stamp: dependentStamp, key: bytes, value: bytes, ttlMs: natural }),
+  fc.record({ type: fc.constant('delete' as const), stamp: dependentStamp, key: bytes }),
   fc.record({
-    type: fc.constant('txn' as const),
-    stamp: fc.tuple(stamp, natural).map(([plain, number]) => plain && { ...plain, isOrdered: true, dependsOn: number % plain.sequence }),
-    txn: fc.constant({ compares: [], success: [], failure: [] }),
+    type: fc.constant('increment' as const),
+    stamp: dependentStamp,
+    key: bytes,
+    by: fc.maxSafeInteger(),
+    ttlMs: natural,
+    isWindow: fc.constant(true),
   }),
   fc.constant({ type: 'advance' as const }),
   fc.record({

@@ -23,7 +23,7 @@
  *     acquire       (11) stamp | bytes key | bytes value | varint ttlMs | 8 bytes lease
  *     clock         (11) varint term | varint wallMs
  *     windowIncrement (14) stamp | with a session: u8 ordered | bytes key | signed by | varint ttlMs: an increment in a window
- *     dependentTxn  (15) stamp | varint dependsOn | transaction: an ordered transaction that needs the success of an earlier one
+ *     dependent     (15) u8 flags (1 dependsOn, 2 follows) | [varint dependsOn] | [varint follows] | u8 kind | body: wraps an ordered write
  *     as            string user | u8 kind | body: wraps any command with its user ('' for the members themselves)
  *     stamp         varint session (0 = none) | with a session: varint sequence | varint firstUnanswered
  *
@@ -74,7 +74,7 @@ const Kind = {
   acquire: 22,
   clock: 23,
   windowIncrement: 24,
-  dependentTxn: 25,
+  dependent: 25,
 } as const
 
 const NO_WRITES: ReadonlySet<Command['type']> = new Set([
@@ -94,7 +94,7 @@ export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES
 /** The lowest cluster version whose members can apply the command. */
 export function requiredVersion(command: Command): number {
   const { type } = command
-  if (isDependent(command)) return RULE_VERSIONS.dependentTransactions
+  if (isDependent(command)) return RULE_VERSIONS.dependentWrites
   if (isWindowIncrement(command)) return RULE_VERSIONS.windowCounters
   if ('stamp' in command && command.stamp?.isOrdered === true) return RULE_VERSIONS.orderedWrites
   if (type === 'clock' || isExpiringPut(command) || (type === 'txn' && hasTtl(command.txn))) return RULE_VERSIONS.keyExpiry
@@ -106,16 +106,18 @@ export function requiredVersion(command: Command): number {
 
 const isExpiringPut = (command: Command): boolean => command.type === 'put' && command.ttlMs !== undefined
 const isWindowIncrement = (command: Command): boolean => command.type === 'increment' && command.isWindow === true
-const isDependent = (command: Command): boolean => command.type === 'txn' && command.stamp?.dependsOn !== undefined
+const isDependent = (command: Command): command is WriteCommand & { readonly stamp: WriteStamp } =>
+  'stamp' in command && (command.stamp?.dependsOn ?? command.stamp?.follows) !== undefined
 
 function kindOf(command: Command): number {
-  if (isDependent(command)) return Kind.dependentTxn
   if (isExpiringPut(command)) return Kind.expiringPut
   return isWindowIncrement(command) ? Kind.windowIncrement : Kind[command.type]
 }
 
 const FLAG_REVISION = 1
 const FLAG_VALUE = 2
+const FLAG_DEPENDS_ON = 1
+const FLAG_FOLLOWS = 2
 
 const writer = new ByteWriter(1024)
 const LARGEST_KEPT_BUFFER = 64 * 1024
@@ -150,6 +152,7 @@ export function encodeCommand(command: Command): Uint8Array {
     writer.u8(Kind.as)
     writer.string(command.user)
   }
+  if (isDependent(command)) encodeDependencies(command.stamp)
   writer.u8(kindOf(command))
   switch (command.type) {
     case 'openSession':
@@ -190,6 +193,13 @@ export function encodeCommand(command: Command): Uint8Array {
   return taken()
 }
 
+function encodeDependencies({ dependsOn, follows }: WriteStamp): void {
+  writer.u8(Kind.dependent)
+  writer.u8((dependsOn === undefined ? 0 : FLAG_DEPENDS_ON) | (follows === undefined ? 0 : FLAG_FOLLOWS))
+  if (dependsOn !== undefined) writer.varint(dependsOn)
+  if (follows !== undefined) writer.varint(follows)
+}
+
 function encodeStamp(command: WriteCommand): void {
   const { stamp } = command
   writer.varint(stamp?.session ?? 0)
@@ -197,7 +207,6 @@ function encodeStamp(command: WriteCommand): void {
   writer.varint(stamp.sequence)
   writer.varint(stamp.firstUnanswered)
   if (isWindowIncrement(command)) writer.boolean(stamp.isOrdered === true)
-  if (isDependent(command)) writer.varint(stamp.dependsOn ?? 0)
 }
 
 function encodeWrite(command: WriteCommand): void {
@@ -355,11 +364,20 @@ function decodeVersion6(reader: ByteReader, kind: number): Command {
 }
 
 function decodeVersion7(reader: ByteReader, kind: number): Command {
-  if (kind !== Kind.dependentTxn) throw unsupported(`command kind ${kind} in format ${formatOf(7)}`)
-  const stamp = decodeStamp(reader) ?? reader.fail('session', 'a dependent transaction needs a session')
-  const dependsOn = reader.varint('dependsOn')
-  if (dependsOn >= stamp.sequence) reader.fail('dependsOn', `${dependsOn} is not below ${stamp.sequence}`)
-  return { type: 'txn', stamp: { ...stamp, isOrdered: true, dependsOn }, txn: readTxn(reader) }
+  if (kind !== Kind.dependent) throw unsupported(`command kind ${kind} in format ${formatOf(7)}`)
+  const flags = reader.u8('flags')
+  if (flags === 0 || flags > (FLAG_DEPENDS_ON | FLAG_FOLLOWS)) reader.fail('flags', `${flags} is not in 1..3`)
+  const dependencies = {
+    ...((flags & FLAG_DEPENDS_ON) !== 0 && { dependsOn: reader.varint('dependsOn') }),
+    ...((flags & FLAG_FOLLOWS) !== 0 && { follows: reader.varint('follows') }),
+  }
+  const wrapped = reader.u8('kind')
+  const write = decoderOf(wrapped === Kind.windowIncrement ? RULE_VERSIONS.windowCounters : firstVersionOf(wrapped))(reader, wrapped)
+  if (!isWrite(write) || write.stamp === null) return reader.fail('session', 'only a write in a session can depend on another')
+  if (isWindowIncrement(write) && write.stamp.isOrdered !== true) reader.fail('ordered', 'a dependent write is ordered')
+  for (const [field, number] of Object.entries(dependencies))
+    if (number >= write.stamp.sequence) reader.fail(field, `${number} is not below ${write.stamp.sequence}`)
+  return { ...write, stamp: { ...write.stamp, isOrdered: true, ...dependencies } }
 }
 
 function decodeSession(reader: ByteReader): number {

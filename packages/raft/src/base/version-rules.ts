@@ -91,8 +91,8 @@ export const RULE_VERSIONS = {
   termBoundCalls: 6,
   /** Peer link: the hello names the dialer's process, which tells a member from a copy of it. */
   processIds: 7,
-  /** A transaction can ask to be refused unless an earlier transaction of its session has succeeded. */
-  dependentTransactions: 7,
+  /** A write can ask to be skipped unless earlier writes of its session have had their effect. */
+  dependentWrites: 7,
   /** A jump of the wall clock that an outage can explain counts as downtime, even if the clock had that offset before. */
   downtimeInDoubt: 7,
 } as const
