@@ -37,14 +37,14 @@ export class Additions {
       const [kind, key] = once === undefined ? (['coalesce', coalesce] as const) : (['once', once] as const)
       await this.#inTurn(layout, change(options), options, (manager) => manager.replace(job, kind, key))
     } else if (signal !== undefined || deadlineMs !== undefined) {
-      earlier = await this.#inTurn(layout, addition(options), options, (manager) => manager.add(job))
+      earlier = await this.#inTurn(layout, addition(options, 'unbatched'), options, (manager) => manager.add(job))
     } else {
       // The deadline of a batch starts when it is sent.
-      earlier = await this.#order.run(layout, addition(options), { deadlineMs: Infinity }, async (line) => {
+      earlier = await this.#order.run(layout, addition(options, 'batched'), { deadlineMs: Infinity }, async ({ unbatched }) => {
         const { result } = await this.#batched(layout, job)
         const holders = isPlain(job) ? [] : holdersIn(result)
         if (!mayBeAbandoned(layout, job, holders)) return holders[0]?.text()
-        return this.#unbatched(layout, line, new Budget(this.#environment, 'add', {}), (manager) => manager.add(job, holders))
+        return this.#unbatched(layout, unbatched, new Budget(this.#environment, 'add', {}), (manager) => manager.add(job, holders))
       })
     }
     return { id: earlier ?? job.id, added: earlier === undefined }
@@ -73,7 +73,7 @@ export class Additions {
 
   #inTurn<Result>(layout: Layout, call: QueueCall, options: AddOptions, send: (manager: KeyedManager) => Promise<Result>): Promise<Result> {
     const budget = new Budget(this.#environment, 'add', options)
-    return this.#order.run(layout, call, budget.limits(), (line) => this.#unbatched(layout, line, budget, send))
+    return this.#order.run(layout, call, budget.limits(), ({ unbatched }) => this.#unbatched(layout, unbatched, budget, send))
   }
 
   #unbatched<Result>(

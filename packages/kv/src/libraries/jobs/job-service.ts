@@ -13,6 +13,7 @@ import { Additions } from './additions.js'
 import { JobEnvironment } from './environment.js'
 import { CRON_PREFIX, Layout, type TickData } from './layout.js'
 import { KeyedManager } from './keyed-manager.js'
+import type { Transact } from './manage.js'
 import { addJob } from './moves.js'
 import { callbackOf, checkJobCall, checkName, graceOf, newJob, policyOf, settingsOf } from './options.js'
 import { change, LISTING, lookup, type QueueCall, QueueOrder } from './queue-order.js'
@@ -91,12 +92,10 @@ export class JobService {
       work: (manager: KeyedManager) => Promise<Result>,
     ): Promise<Result> => {
       checkCall('transaction', call)
-      const manager = new KeyedManager(
-        (transaction) => environment.store.transaction(transaction, call),
-        layout,
-        () => environment.wallMs(),
+      const transact: Transact = (transaction) => environment.store.transaction(transaction, call)
+      return await this.#order.run(layout, what, new Budget(environment, 'queue', call).limits(), ({ afterKeysOf }) =>
+        work(new KeyedManager(transact, layout, () => environment.wallMs(), afterKeysOf)),
       )
-      return await this.#order.run(layout, what, new Budget(environment, 'queue', call).limits(), () => work(manager))
     }
     const list: Queue<T>['list'] = (state, call) => ({
       async *[Symbol.asyncIterator]() {

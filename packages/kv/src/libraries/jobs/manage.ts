@@ -40,6 +40,9 @@ import type { JobInfo, QueueCounts } from './types.js'
 
 export type Transact = (transaction: Transaction) => Promise<TransactionOutcome>
 
+/** Awaited between reading a job and cancelling or retrying it. */
+type BeforeChange = (record: JobRecord) => Promise<void>
+
 export interface QueueSummary extends QueueCounts {
   readonly name: string
   /** Null unless the queue belongs to a schedule. `lastMs` is the last tick that started. */
@@ -61,8 +64,10 @@ export class QueueManager {
   protected readonly transact: Transact
   protected readonly layout: Layout
   readonly #wallMs: () => number
+  readonly #beforeChange: BeforeChange | undefined
 
-  constructor(transact: Transact, layout: Layout, wallMs: () => number) {
+  constructor(transact: Transact, layout: Layout, wallMs: () => number, beforeChange?: BeforeChange) {
+    this.#beforeChange = beforeChange
     this.transact = transact
     this.layout = layout
     this.#wallMs = wallMs
@@ -144,6 +149,7 @@ export class QueueManager {
     if (entry === undefined) return false
     const { group, coalesce, once, priority, data } = recordOf<DeadRecord>(entry) ?? {}
     const record = withOnceGuard({ addedMs: this.#wallMs(), group, coalesce, once, priority })
+    await this.#beforeChange?.(record)
     const job = { id, record, value: JSON.stringify({ ...record, data }) }
     const success = [layout.delete(path), ...enqueue(layout, job), ...indexJob(layout, job), ...restoreGuard(layout, id, record)]
     return (await this.transact({ compare: [layout.unchanged(path, entry.modRevision)], success })).succeeded
@@ -152,6 +158,7 @@ export class QueueManager {
   async cancel(id: string): Promise<boolean> {
     const found = await this.find(checkId(id))
     if (found === null) return false
+    await this.#beforeChange?.(found.record)
     const isCancelled = await this.#remove(found)
     await this.tidy(found)
     return isCancelled

@@ -8,7 +8,7 @@ import { CallOrder } from '../../api/order/call-order.js'
 import { ALL_KEYS, type Footprint, reading, type Span, writing } from '../../api/order/footprint.js'
 import type { CallKind } from '../../api/order/ticket.js'
 import { turnOf } from '../../api/order/turn-of.js'
-import { endOf, holderPath, type Layout } from './layout.js'
+import { coalesceOf, endOf, holderPath, type JobRecord, type Layout } from './layout.js'
 import type { JobKey } from './types.js'
 
 /** How many unbatched additions to one queue are in flight. More would fill the store's write queue, ahead of all other work. */
@@ -17,31 +17,51 @@ const MAX_UNBATCHED = 64
 export interface QueueCall {
   readonly kind: CallKind
   readonly footprint: Footprint
+  /** The call also waits until the earlier calls that change these names have ended. */
+  readonly after?: readonly Span[]
+}
+
+/** What a call gets when its turn has come. */
+export interface QueueTurn {
+  readonly unbatched: ProposalLine
+  /** Resolves when the earlier calls with one of the job's keys have ended. For a call by id, which learns the keys from the record. */
+  readonly afterKeysOf: (record: JobRecord) => Promise<void>
 }
 
 interface Keys {
-  readonly once?: string | undefined
+  readonly once?: string | null | undefined
   readonly coalesce?: string | undefined
+  readonly group?: string | undefined
 }
 
 const under = (prefix: string): Span => ({ from: prefix, to: endOf(prefix) })
-/** An id does not show its job's keys. So an addition or a lookup follows all changes that name a job in the other way. */
+/** An id does not show its job's keys. So a call by key follows all changes by id, and a lookup by id all changes by key. */
 const [CHANGES_BY_ID, CHANGES_BY_KEY] = [under('id/'), under('key/')]
 
 /** Tolerates a malformed selector, which the call itself refuses. */
 const pathsOf = (keys: Keys): string[] =>
   (['once', 'coalesce'] as const).flatMap((kind) => (typeof keys?.[kind] === 'string' ? holderPath(kind, keys[kind]) : []))
 
-export function addition(keys: Keys): QueueCall {
+const groupsOf = (keys: Keys): string[] => (typeof keys?.group === 'string' ? [`group/${keys.group}`] : [])
+
+/** Batches keep the order of their additions, and so does the line of the unbatched ones. Between the two, an addition must wait. */
+export function addition(keys: Keys, way: 'batched' | 'unbatched'): QueueCall {
   const paths = pathsOf(keys)
-  return { kind: 'write', footprint: paths.length === 0 ? writing(['plain']) : { ...writing(paths), follows: [CHANGES_BY_ID] } }
+  const names = [...paths, ...groupsOf(keys)]
+  const sent = (how: typeof way): string[] => names.map((name) => `${how}/${name}`)
+  return {
+    kind: 'write',
+    footprint: writing(['plain', ...names, ...sent(way)]),
+    after: [...sent(way === 'batched' ? 'unbatched' : 'batched'), ...(paths.length === 0 ? [] : [CHANGES_BY_ID])],
+  }
 }
 
 /** Replaces, cancels or retries a job. */
-export const change = (selector: string | Keys): QueueCall => ({
-  kind: 'update',
-  footprint: writing(typeof selector === 'string' ? [`id/${selector}`] : pathsOf(selector).flatMap((path) => [path, `key/${path}`])),
-})
+export function change(selector: string | Keys): QueueCall {
+  if (typeof selector === 'string') return { kind: 'update', footprint: writing([`id/${selector}`]) }
+  const writes = pathsOf(selector).flatMap((path) => [path, `key/${path}`])
+  return { kind: 'update', footprint: { reads: groupsOf(selector), writes }, after: [CHANGES_BY_ID] }
+}
 
 export const lookup = (selector: string | JobKey): QueueCall => ({
   kind: 'read',
@@ -77,18 +97,28 @@ export class QueueOrder {
   /** Calls `work` when the call's turn has come. `work` must enforce the limits from then on. */
   async run<Result>(
     { id }: Pick<Layout, 'id'>,
-    { kind, footprint }: QueueCall,
+    { kind, footprint, after = [] }: QueueCall,
     limits: CallLimits,
-    work: (unbatched: ProposalLine) => Promise<Result>,
+    work: (turn: QueueTurn) => Promise<Result>,
   ): Promise<Result> {
     const clock = this.#clock
     const lines = this.#queues.get(id) ?? { order: new CallOrder(clock, true), unbatched: new ProposalLine(clock, Infinity, MAX_UNBATCHED) }
     const { order } = lines
     if (kind !== 'read') this.#queues.set(id, lines)
     const ticket = order.enter(kind, () => footprint)
+    const startMs = clock.now()
+    const waitFor = (names: readonly Span[]): Promise<void> | null => {
+      const deadlineMs = Math.max(1, startMs + limits.deadlineMs - clock.now())
+      return names.length === 0 ? null : turnOf(order, order.enterBefore(ticket, reading(names)), { ...limits, deadlineMs })
+    }
+    const afterKeysOf = async (record: JobRecord): Promise<void> => {
+      await waitFor(pathsOf({ once: record.once, coalesce: coalesceOf(record) }))
+    }
     try {
       if (ticket.blocker !== null) await turnOf(order, ticket, limits)
-      const working = work(lines.unbatched)
+      const earlier = waitFor(after)
+      if (earlier !== null) await earlier
+      const working = work({ unbatched: lines.unbatched, afterKeysOf })
       order.sent(ticket)
       return await working
     } finally {
