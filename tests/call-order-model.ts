@@ -4,7 +4,7 @@
  */
 import { deepStrictEqual, ok } from 'node:assert'
 import type { KeyValue, Namespace } from '@balsa/kv'
-import type { SeededRandom } from '@balsa/raft'
+import type { BalsaError, SeededRandom } from '@balsa/raft'
 
 export const MODEL_KEYS = ['a', 'b', 'c', 'd']
 const ALL = { prefix: '' }
@@ -50,6 +50,13 @@ const CHANGES: Record<string, Change> = {
     store.put(key, `${value}`, { ttlMs, previous: true }).then(({ previous }) => numberIn(previous)),
     swap(state, key, value),
   ],
+  'put if absent': ({ store, key, value }, state) => [
+    store.put(key, `${value}`, { ifAbsent: true }).then(
+      () => true,
+      ({ code }: BalsaError) => code,
+    ),
+    state[key] === undefined ? swap(state, key, value) === undefined : 'COMPARE_FAILED',
+  ],
   delete: ({ store, key }, state) => [store.delete(key).then(({ count }) => count), Number(swap(state, key, undefined) !== undefined)],
   'delete of a range': ({ store, key }, state) => [
     store.delete({ from: key, to: null }).then(({ count }) => count),
@@ -89,6 +96,9 @@ const CHANGES: Record<string, Change> = {
   },
 }
 
+/** The changes of one series. Updates alone form long rounds, and so do those that write, with the plain writes among them. */
+const MIXES = [/./, /./, /^update/, /^(update|update with a TTL|update whose.*|put|increment|touch)$/]
+
 const listed = (entries: readonly (readonly [string, Value])[]): State =>
   Object.fromEntries([...MODEL_KEYS.map((key) => [key, undefined] as const), ...entries])
 
@@ -119,9 +129,8 @@ export async function checkCallOrder({ store, random, series, disturb }: ModelRu
     const states = [{ ...state }]
     const made = [JSON.stringify(state)]
     const checks: Promise<void>[] = []
-    // Updates alone form long rounds.
-    const only = random.pick(['', '', 'update'])
-    const changes = Object.entries(CHANGES).filter(([name]) => name.startsWith(only))
+    const only = random.pick(MIXES)
+    const changes = Object.entries(CHANGES).filter(([name]) => only.test(name))
     for (let calls = 2 + random.int(11); calls > 0; calls--) {
       const key = random.bool() ? 'b' : random.pick(MODEL_KEYS)
       const given = { store, key, other: random.pick(MODEL_KEYS.filter((each) => each !== key)), value: random.int(3) }

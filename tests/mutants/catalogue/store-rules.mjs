@@ -102,7 +102,7 @@ export const storeRules = [
   {
     key: 'Q4',
     title: 'a read does not wait for the earlier writes of its store',
-    patches: [['kv/api/order/call-order', ' ?? this.#changing(ticket, ticket.footprint.reads)', '']],
+    patches: [['kv/api/order/call-order', 'ticket.footprint.reads) ?? this.#changingReads(ticket)', 'ticket.footprint.reads)']],
     swarm: ['store'],
   },
   {
@@ -114,7 +114,13 @@ export const storeRules = [
   {
     key: 'Q6',
     title: 'an update passes one that has failed, if another client has written the same value',
-    patches: [['kv/machine/sessions', "result?.type === 'txn' && result.succeeded", 'true']],
+    patches: [['kv/model/dependencies', "result?.type === 'txn' && result.succeeded", 'true']],
+    tests: ['packages/kv/src/api/order/call-order.test.ts'],
+  },
+  {
+    key: 'Q7',
+    title: 'a write that was sent early passes an earlier one that the cluster has skipped',
+    patches: [['kv/machine/sessions', '!hasRun(resultOf(follows))', 'false']],
     tests: ['packages/kv/src/api/order/call-order.test.ts'],
   },
   {

@@ -193,6 +193,49 @@ const UPDATES = [
   },
 ]
 
+/** Makes 600 pairs of an update and another call without awaiting them. @param {Context['store']} store */
+const pairs = (store, /** @type {(at: number) => string} */ keyOf, /** @type {(key: string, at: number) => Promise<unknown>} */ other) =>
+  all(times(600, (at) => [numbers(store).update(keyOf(at), (sum = 0) => sum + 1), other(keyOf(at), at)]).flat())
+
+/** @type {readonly Workload[]} */
+const MIXED = [
+  {
+    name: 'mixed: updates and increments of one key in turn',
+    link: { roundTripMs: 10 },
+    async run({ store }) {
+      await pairs(
+        store,
+        () => 'sum',
+        (key) => store.increment(key),
+      )
+      assert.equal(await numbers(store).get('sum'), 1200)
+    },
+  },
+  {
+    name: 'mixed: updates and touches of a few keys, among puts of other keys',
+    link: { roundTripMs: 10 },
+    run({ store, between }) {
+      const keys = times(600, () => `key/${between(0, 4)}`)
+      return pairs(
+        store,
+        (at) => `${keys[at]}`,
+        (key, at) => Promise.all([store.touch(key, 60_000), store.put(`log/${at}`, '')]),
+      )
+    },
+  },
+  ...['one key', 'many keys'].map((keys) => ({
+    name: `mixed: revocations, and updates of ${keys}`,
+    link: { roundTripMs: 10 },
+    prepare: (/** @type {Context} */ { store }) => all(times(600, (at) => store.grantLease(60_000, { id: BigInt(at + 1) }))),
+    run: (/** @type {Context} */ { store }) =>
+      pairs(
+        store,
+        (at) => (keys === 'one key' ? 'sum' : `key/${at}`),
+        (_, at) => store.revokeLease(BigInt(at + 1)),
+      ),
+  })),
+]
+
 /** @type {readonly Workload[]} */
 const LEASES = [
   {
@@ -255,4 +298,4 @@ const JOBS = [
   },
 ]
 
-export const WORKLOADS = [...BURSTS, ...UPDATES, ...LEASES, ...JOBS]
+export const WORKLOADS = [...BURSTS, ...UPDATES, ...MIXED, ...LEASES, ...JOBS]

@@ -1,4 +1,4 @@
-import { BalsaError, type Clock } from '@balsa/raft'
+import { BalsaError, type Clock, invariant } from '@balsa/raft'
 import { CallMap, Line } from '@balsa/raft/internal'
 import { keyToString } from '../../backend/byte-string.js'
 import { CallOrder } from '../order/call-order.js'
@@ -102,7 +102,7 @@ export class CallQueue {
   ) {
     this.#environment = environment
     this.#requireOpen = requireOpen
-    this.order = new CallOrder(environment.clock, environment.backend.checksOrder !== undefined)
+    this.order = new CallOrder(environment.clock, environment.backend.checksOrder !== undefined, () => this.#writes.checksDependencies)
     this.#reads = new Lane(environment.clock)
     this.#renewals = new Lane(environment.clock)
     this.#batches = new Lane(environment.clock)
@@ -113,6 +113,7 @@ export class CallQueue {
       finished: (call, unanswered) => this.#finished(call, unanswered),
       blockedBy: (call) => (this.#held.get(call) === undefined ? this.#writes.blockedBy(call) : this.#writes.lastError),
       sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
+      skipped: (call) => this.#skipped(call),
       attemptFailed: (call) => this.#writes.attemptFailed(call),
       retryDue: (call) => this.#writes.retryDue(call),
     }
@@ -230,6 +231,7 @@ export class CallQueue {
   #hold(call: Call, ticket: Ticket, work: Work): void {
     this.#held.add(call, work.bytes)
     this.#heldBytes += work.bytes
+    if ('draft' in work) ticket.held = work
     ticket.wait(call, () => {
       if (!ticket.begin(this.#environment.clock.now())) return
       this.#unhold(call)
@@ -247,8 +249,24 @@ export class CallQueue {
 
   #enqueue(call: Call, work: Work, lane: Lane): void {
     if (!('draft' in work)) return lane.waiting.add(call, work)
+    const { ticket } = call
+    const link = ticket && this.order.linkIfEarly(ticket)
+    call.link ??= link
     this.#writes.add(call, work.draft, work.bytes)
-    if (call.ticket !== null) this.order.sent(call.ticket)
+    if (ticket === null) return
+    if (link === null) this.order.sent(ticket)
+    else this.order.sentWith(ticket, link)
+  }
+
+  #skipped(call: Call): void {
+    const { ticket } = call
+    invariant(ticket !== null && ticket.held !== null, 'only a write that was held is sent early')
+    this.#writes.remove(call)
+    call.link = null
+    this.order.waitAgain(ticket)
+    if (ticket.blocker === null) this.#enqueue(call, ticket.held, this.#reads)
+    else this.#hold(call, ticket, ticket.held)
+    this.#pump(true)
   }
 
   /** The deadline or signal that has ended one call may end the next one too, whose outcome would be unknown once it was sent. */

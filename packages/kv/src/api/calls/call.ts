@@ -1,7 +1,7 @@
 import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
 import { type CancelReason, PendingCall } from '@balsa/raft/internal'
 import type { Ticket } from '../order/ticket.js'
-import type { CommandResult } from '../../model/result.js'
+import type { RefusalCode } from '../../model/result.js'
 import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { ChainLink } from './chain-link.js'
@@ -26,6 +26,8 @@ export interface CallOwner {
   blockedBy(call: Call): BalsaError | null
   /** The call's session has expired. If `again`, the write was certainly not applied, and waits to be sent in a new session. */
   sessionExpired(call: Call, session: ClientSession, again: boolean): void
+  /** The cluster has skipped a write that was sent early. It had no effect, and waits for its turn again. */
+  skipped(call: Call): void
   /** An attempt has failed or timed out, and the call will be retried. */
   attemptFailed(call: Call): void
   /** Called when the call's retry delay has elapsed. The owner must call `call.retry()`, either at once or later. */
@@ -61,7 +63,7 @@ const UNKNOWN_HINT = 'The write may have been applied, or may still be. Read the
 const endOf = (error: BalsaError): BalsaError =>
   error.code === 'STOPPED' && error.cause instanceof BalsaError && error.cause.family === 'fatal' ? error.cause : error
 
-/** A call is `queued` until its owner begins it, and again if its session expires before any attempt can have been applied. */
+/** A call is `queued` until its owner begins it, and again if it was skipped, or its session expired before it could be applied. */
 type CallState = { readonly name: 'queued' } | { readonly name: 'active'; readonly request: StoreRequest } | { readonly name: 'settled' }
 
 const QUEUED: CallState = { name: 'queued' }
@@ -212,16 +214,32 @@ export class Call extends PendingCall {
     const isEarly = answer.type === 'result' && answer.result.type === 'refused' && answer.result.code === 'OUT_OF_ORDER'
     if (isEarly) return this.#failed(id, refusalError('OUT_OF_ORDER'), 0)
     if (this.#state.name !== 'active' || !this.#attempts.delete(id)) return
-    if (this.link !== null) this.link.hasSucceeded = answer.type === 'result' && answer.result.type === 'txn' && answer.result.succeeded
-    if (answer.type === 'result' && answer.result.type === 'refused') this.#refusedByStateMachine(answer.result)
-    else this.#settle(() => this.#resolve(answer))
+    if (answer.type !== 'result') return this.#settle(() => this.#resolve(answer))
+    const { result } = answer
+    if (result.type === 'refused' && (this.stamp === null || NOT_RECORDED.has(result.code))) return this.#attemptRefused(result.code)
+    // The session has recorded this result, so every other attempt gets it too.
+    this.link?.answered(result)
+    if (this.link?.kind === 'write' && this.link.holds === false) this.#skipped()
+    else this.#settle(() => (result.type === 'refused' ? this.#reject(refusalError(result.code)) : this.#resolve(answer)))
   }
 
-  #refusedByStateMachine(result: CommandResult & { readonly type: 'refused' }): void {
-    const { code } = result
+  #skipped(): void {
+    for (const id of [...this.#attempts.keys()]) this.#forget(id)
+    this.#undecided = 0
+    this.stamp?.session.answered(this.stamp.sequence)
+    this.#queueAgain()
+    this.#owner.skipped(this)
+  }
+
+  #queueAgain(): void {
+    this.#timer?.cancel()
+    this.#state = QUEUED
+    this.stamp = null
+    this.begunMs = null
+  }
+
+  #attemptRefused(code: RefusalCode): void {
     const error = refusalError(code)
-    // The session has recorded this refusal, so every other attempt gets the same result.
-    if (this.stamp !== null && !NOT_RECORDED.has(code)) return this.#settle(() => this.#reject(error))
     this.#ruleOut()
     if (code === 'SESSION_EXPIRED' && this.stamp !== null) return this.#sessionExpired(this.stamp.session, error)
     this.#giveUp(error, error.message)
@@ -229,10 +247,7 @@ export class Call extends PendingCall {
 
   #sessionExpired(session: ClientSession, error: BalsaError): void {
     if (this.#undecided === 0) {
-      this.#timer?.cancel()
-      this.#state = QUEUED
-      this.stamp = null
-      this.begunMs = null
+      this.#queueAgain()
       this.#owner.sessionExpired(this, session, true)
       return
     }

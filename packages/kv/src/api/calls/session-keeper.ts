@@ -174,6 +174,7 @@ export class SessionKeeper {
       finished: (call) => this.#running.delete(call),
       blockedBy: () => null,
       sessionExpired: () => undefined,
+      skipped: () => undefined,
       attemptFailed: () => undefined,
       retryDue: (call) => call.retry(),
     }

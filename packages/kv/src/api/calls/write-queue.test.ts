@@ -43,8 +43,9 @@ async function setup(clusterVersion: number, seed = 1) {
   )
   await clock.settled(store.put('k', ''))
   script.sent.length = 0
-  const value = (): string => keyToString(machine.query({ type: 'get', key: keyFromString('k') }).record?.value ?? new Uint8Array(0))
-  return { clock, store, script, value }
+  const value = (key = 'k'): string =>
+    keyToString(machine.query({ type: 'get', key: keyFromString(key) }).record?.value ?? new Uint8Array(0))
+  return { clock, store, script, value, apply }
 }
 
 const valueOf = (command: Command): string => ('value' in command ? keyToString(command.value) : '')
@@ -133,6 +134,37 @@ describe('at cluster version 4', () => {
       expect(numbers.length).toBeGreaterThan(5)
       expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b))
     }
+  })
+})
+
+describe.each([6, 7])('at cluster version %i', (clusterVersion) => {
+  const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [1, 2, 3]
+  it.each(seeds)('updates and plain writes keep their order through conflicts and failures (BALSA_SEED=%i)', async (seed) => {
+    const { clock, store, script, value, apply } = await setup(clusterVersion, seed)
+    const random = new SeededRandom(seed)
+    const [keys, faults] = [['a', 'b', 'c'], random.pick([0, 0.02, 0.1])]
+    script.route = () => (random.bool(faults) ? random.pick<Route>([random.int(50), 'refused', 'unknown', 'lost']) : 2)
+    const rival = () =>
+      apply(encodeCommand({ type: 'append', stamp: null, key: keyFromString(random.pick(keys)), value: keyFromString(' ') }))
+    const plainRevisions: number[] = []
+    const calls: Promise<unknown>[] = []
+    for (let at = 0; at < 100; at++) {
+      const [key, options] = [random.pick(keys), { deadlineMs: random.bool(0.1) ? 1 + random.int(30) : 3000 }]
+      if (random.bool()) calls.push(store.update(key, (entry) => `${entry?.text() ?? ''} ${at}`, options))
+      else calls.push(store.append(key, ` ${at}`, options).then(({ revision }) => (plainRevisions[at] = revision)))
+      calls[at]?.catch(() => undefined)
+      if (random.bool(0.1)) clock.setTimer(random.int(40), rival)
+      if (random.bool(0.03)) await clock.advanceAsync(random.int(10))
+      if (random.bool(0.005)) script.skewMs += 100_000
+    }
+    const codes = await clock.settled(codesOf(calls))
+    await clock.advanceAsync(1000)
+    const stored = keys.map((key) => value(key).match(/\d+/g)?.map(Number) ?? [])
+    for (const numbers of [plainRevisions.filter(() => true), ...stored])
+      expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b))
+    for (const [at, code] of codes.entries())
+      if (code !== 'OUTCOME_UNKNOWN') expect([at, stored.flat().includes(at)]).toEqual([at, code === 'ok'])
+    if (faults === 0) expect(codes.filter((code) => code === 'ok').length).toBeGreaterThan(80)
   })
 })
 

@@ -74,6 +74,8 @@ export class WriteQueue {
   #isRejoining = false
   #batch: Batch | null = null
   #nextNumber = 1
+  /** Set once the cluster is known to check dependencies. It stays set while a member reopens and does not know its version. */
+  #checksDependencies = false
   /** When the first and the latest of the current series of NO_SPACE refusals arrived. */
   #fullDisk: { readonly sinceMs: number; heardMs: number } | null = null
 
@@ -86,6 +88,12 @@ export class WriteQueue {
 
   get size(): number {
     return this.#waiting.size + this.#inFlight.size
+  }
+
+  /** Whether the cluster skips a write whose `link` does not hold. */
+  get checksDependencies(): boolean {
+    const version = this.#environment.backend.clusterVersion ?? 1
+    return (this.#checksDependencies ||= this.#batch?.state === 'ordered' && hasRule(version, 'dependentWrites'))
   }
 
   get waiting(): Call[] {
@@ -182,9 +190,9 @@ export class WriteQueue {
 
   #beginBatch(session: ClientSession): void {
     const { backend, clock } = this.#environment
-    const batch: Batch = { session, state: backend.checksOrder === true ? 'ordered' : 'open' }
+    const batch: Batch = { session, state: backend.checksOrder === true || this.#checksDependencies ? 'ordered' : 'open' }
     this.#batch = batch
-    if (backend.checksOrder === false) clock.defer(() => (batch.state = 'closed'))
+    if (batch.state === 'open' && backend.checksOrder === false) clock.defer(() => (batch.state = 'closed'))
   }
 
   /** If the disk stays full, fails each write that adds data and is queued ahead of a write that adds none, such as a delete. */
@@ -243,13 +251,7 @@ export class WriteQueue {
     invariant(id === this.#batch?.session.id, 'the writes in flight share one session')
     invariant(sequence >= firstUnanswered, 'a write that has settled is not sent again')
     const stamp: WriteStamp = { session: id, sequence, firstUnanswered, isOrdered: this.#batch.state === 'ordered' }
-    const dependency = link?.send(session, sequence)
-    if (
-      dependency !== undefined &&
-      stamp.isOrdered === true &&
-      hasRule(this.#environment.backend.clusterVersion ?? 1, 'dependentTransactions')
-    )
-      Object.assign(stamp, dependency)
+    if (link !== null && this.checksDependencies) Object.assign(stamp, link.send(session, sequence))
     return { type: 'write', command: encodeCommand({ ...draft, stamp }) }
   }
 

@@ -1,6 +1,7 @@
 import type { KeyValue } from '../store-types.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
 import { copyEntry } from './predicted-entry.js'
+import type { WriteAhead } from './round-plan.js'
 import { type Changes, type Entries, isPredicted, type Seen, type Update } from './update-attempt.js'
 
 /** What a round knows of its keys: the entries that it has read or written, and the values that it is writing. */
@@ -22,8 +23,7 @@ export class RoundKeys {
 
   /** The size of the values that these updates would see. */
   bytesOf(updates: readonly Update[]): number {
-    const values = updates.flatMap((update) => this.of(update)).map((seen) => (isPredicted(seen) ? seen.predicted : seen.entry?.value))
-    return values.reduce((sum, value) => sum + (value?.length ?? 0), 0)
+    return updates.flatMap((update) => this.of(update)).reduce((sum, seen) => sum + (valueOf(seen)?.length ?? 0), 0)
   }
 
   /** Whether the entries that the function saw are the latest known, and its write would confirm each value that was predicted. */
@@ -45,16 +45,17 @@ export class RoundKeys {
     return names.some((name, at) => this.#compared.has(name) && changesKey(outcome, at))
   }
 
+  /** Records a plain write that precedes the next update. */
+  predictPlain({ name, effect }: WriteAhead): void {
+    this.#predictValue(name, effect(valueOf(this.#known.get(name) as Seen)))
+  }
+
   /** Records a write that is about to be sent. Returns a function that records the entries which it has stored, by the keys' indexes. */
   predict(update: Update, { values }: Changes): (written: ReadonlyMap<number, KeyValue | null>) => void {
     for (const [at, name] of update.names.entries()) {
       const value = values[at]
       this.#compared.add(name)
-      if (value === undefined) continue
-      const prediction = { predicted: value && new Uint8Array(value), wasMisread: false, confirmed: null }
-      this.#known.set(name, prediction)
-      this.#predictions.add(prediction)
-      this.#changed.add(name)
+      if (value !== undefined) this.#predictValue(name, value && new Uint8Array(value))
     }
     const predicted = this.of(update)
     return (written) => {
@@ -66,7 +67,16 @@ export class RoundKeys {
       }
     }
   }
+
+  #predictValue(name: string, predicted: Uint8Array | null): void {
+    const prediction = { predicted, wasMisread: false, confirmed: null }
+    this.#known.set(name, prediction)
+    this.#predictions.add(prediction)
+    this.#changed.add(name)
+  }
 }
+
+const valueOf = (seen: Seen): Uint8Array | null => (isPredicted(seen) ? seen.predicted : (seen.entry?.value ?? null))
 
 export const changesKey = (outcome: RunOutcome | null, at: number): boolean =>
   outcome !== null && 'changes' in outcome && outcome.changes.values[at] !== undefined

@@ -6,12 +6,12 @@ import type { BalsaError } from '@balsa/raft'
 import { CallMap, runningUpdateFunction } from '@balsa/raft/internal'
 import { keyToString } from '../../backend/byte-string.js'
 import type { CallOrder } from '../order/call-order.js'
-import { itemAfter } from '../order/key-index.js'
 import type { Ticket } from '../order/ticket.js'
 import type { ConvenienceEnvironment } from './budget.js'
 import { FunctionRun } from './function-run.js'
 import { PausedFunctions } from './paused-functions.js'
-import { MAX_ROUND_SIZE, RoundLimits } from './round-limits.js'
+import { RoundLimits } from './round-limits.js'
+import { planRound } from './round-plan.js'
 import { type Entries, readKeys, type Seen, type Update } from './update-attempt.js'
 import { Round } from './update-round.js'
 import { WaitingUpdate } from './waiting-update.js'
@@ -96,8 +96,9 @@ export class UpdateLines {
 
   #start(first: WaitingUpdate): void {
     const limits = this.#limitsOf(first)
-    const updates = this.#roundOf(first, limits.size)
-    const round = new Round(this.#environment, updates, limits, (waiting, seen) => this.#runFunction(waiting, seen))
+    const steps = planRound(this.#order, first, limits.size)
+    const updates = steps.map(({ waiting }) => waiting)
+    const round = new Round(this.#environment, steps, limits, (waiting, seen) => this.#runFunction(waiting, seen))
     for (const waiting of updates) waiting.round = round
     void round.run().then(() => {
       for (const waiting of updates) {
@@ -106,22 +107,6 @@ export class UpdateLines {
         if (!waiting.isSettled) this.#startSoon(waiting)
       }
     })
-  }
-
-  /** Returns `first` and the updates behind it, up to one that also waits for a call outside the round. */
-  #roundOf(first: WaitingUpdate, size: number): WaitingUpdate[] {
-    const busiest = first.update.names.map((name) => this.#order.updates.of(name)).reduce((a, b) => (b.length > a.length ? b : a), [])
-    const round = [first]
-    const tickets = new Set([first.ticket])
-    const keys = new Set(first.update.names)
-    for (let ticket = itemAfter(busiest, first.ticket); ticket !== undefined && round.length < size; ticket = itemAfter(busiest, ticket)) {
-      const next = ticket.call as WaitingUpdate
-      for (const name of next.update.names) keys.add(name)
-      if (next.round !== null || keys.size > MAX_ROUND_SIZE || !this.#order.waitsOnlyFor(ticket, tickets)) break
-      round.push(next)
-      tickets.add(ticket)
-    }
-    return round
   }
 
   /** Runs the function before the update's turn. Its round takes the result if the keys are still the same, and reports a failing read. */

@@ -8,13 +8,19 @@
  * Only that transaction confirms a predicted value. If a function fails on such a value, reads its revisions, or does not replace it, the
  * round waits for its writes, and runs the function again on the entries that they have stored. It does the same for a function that waits
  * for I/O, because what that function reads there might lack the earlier writes. A write that fails ends the round.
+ *
+ * The plain writes among the updates are sent early (call-order.ts), and the next function sees what they will leave. Their results do not
+ * show the stored entry, so the round ends at a function that needs it.
  */
 import { BalsaError } from '@balsa/raft'
 import { ChainLink } from '../calls/chain-link.js'
+import { ALL_KEYS } from '../order/footprint.js'
+import type { Ticket } from '../order/ticket.js'
 import type { ConvenienceEnvironment } from './budget.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
 import { changesKey, RoundKeys } from './round-keys.js'
 import type { RoundLimits } from './round-limits.js'
+import type { RoundStep } from './round-plan.js'
 import { type Changes, isEmpty, isPredicted, readKeys, type Seen, withWritten, writeChanges } from './update-attempt.js'
 import type { RoundControl, WaitingUpdate } from './waiting-update.js'
 
@@ -28,6 +34,7 @@ type RunFunction = (waiting: WaitingUpdate, seen: readonly Seen[]) => FunctionRu
 export class Round implements RoundControl {
   wake = (): void => undefined
   readonly #environment: ConvenienceEnvironment
+  readonly #steps: readonly RoundStep[]
   readonly #updates: readonly WaitingUpdate[]
   readonly #first: WaitingUpdate
   readonly #limits: RoundLimits
@@ -40,15 +47,18 @@ export class Round implements RoundControl {
   #written = Promise.resolve(true)
   #writes = 0
   #lastLink: ChainLink | null = null
+  /** The latest plain write whose effect the round has predicted. */
+  #lastPlain: Ticket | null = null
   #readMs = 0
   #isOver = false
   #hasConflict = false
   #hasLostKey = false
 
-  constructor(environment: ConvenienceEnvironment, updates: readonly WaitingUpdate[], limits: RoundLimits, runFunction: RunFunction) {
+  constructor(environment: ConvenienceEnvironment, steps: readonly RoundStep[], limits: RoundLimits, runFunction: RunFunction) {
     this.#environment = environment
-    this.#updates = updates
-    this.#first = updates[0] as WaitingUpdate
+    this.#steps = steps
+    this.#updates = steps.map(({ waiting }) => waiting)
+    this.#first = this.#updates[0] as WaitingUpdate
     this.#limits = limits
     this.#runFunction = runFunction
     this.#responsesBefore = limits.window.responses
@@ -57,21 +67,26 @@ export class Round implements RoundControl {
 
   /** Resolves when every update has settled or waits again. Never rejects. */
   async run(): Promise<void> {
-    await this.#read()
-    for (const [at, waiting] of this.#updates.entries()) {
+    const steps = await this.#read()
+    if (steps.length === 0) return
+    for (const { writes } of steps) for (const { ticket } of writes) this.#environment.commands.order.sendEarly(ticket)
+    for (const [at, step] of steps.entries()) {
+      const { waiting } = step
+      this.#predictPlain(step)
+      for (let write = this.#heldWrite(); write !== null && this.#isOpen(waiting); write = this.#heldWrite()) await this.#progressOf(write)
       const run = this.#isOpen(waiting) ? await this.#usableRun(waiting) : null
       if (run === null || run.outcome === null) continue
       if (at > 0) this.#limits.saved(this.#readMs)
       if (!this.#keepsOrder && this.#keys.changesCompared(waiting.update, run.outcome)) await this.#written
       if (this.#isOpen(waiting)) this.#conclude(waiting, run, run.outcome)
       if (this.#changesBusyKey(waiting, run.outcome)) this.#limits.functionsAtOnce = 1
-      else if (run.hasPaused) this.#runAhead(this.#updates.slice(at + 1))
+      else if (run.hasPaused) this.#runAhead(steps.slice(at + 1))
     }
     await this.#written
-    const left = this.#updates.filter(({ isSettled }) => !isSettled)
+    const left = steps.map(({ waiting }) => waiting).filter(({ isSettled }) => !isSettled)
     // Processes that compete for a key need large rounds, because only one of them wins at a time. So a cheap conflict keeps the size.
     const isCheapConflict = this.#hasConflict && this.#keys.bytesOf(left.map(({ update }) => update)) <= MAX_WASTED_BYTES
-    if (!isCheapConflict) this.#limits.roundEnded(this.#updates.length, this.#updates.length - left.length)
+    if (!isCheapConflict) this.#limits.roundEnded(steps.length, steps.length - left.length)
     // Another process keeps writing the key. An update whose budget ends meanwhile fails by itself.
     if (this.#hasLostKey) await this.#first.update.budget.backOff(this.#writes).catch(() => undefined)
   }
@@ -85,21 +100,54 @@ export class Round implements RoundControl {
     return !this.#isOver && !waiting.isSettled
   }
 
-  async #read(): Promise<void> {
+  /** Resolves to the steps that can use what it has read. The others must first wait for the revocations of the leases that it has found. */
+  async #read(): Promise<readonly RoundStep[]> {
     const { clock, commands } = this.#environment
     const startMs = clock.now()
     const keys = new Map(this.#updates.flatMap(({ update }) => update.names.map((name, at) => [name, update.keys[at] as Uint8Array])))
+    const followsRevocation = this.#updates.map(({ ticket }) => commands.order.writes.revoking(ticket, ALL_KEYS) !== undefined)
     try {
       const entries = await readKeys(this.#environment, [...keys.values()], this.#first.update.budget)
       this.#keys.load([...keys.keys()], entries)
-      const leases = entries.map((entry) => entry?.lease ?? 0n)
-      for (const { ticket } of this.#updates) commands.order.foundLeases(ticket, leases)
       this.#readMs = clock.now() - startMs
+      const leases = [...new Set(entries.flatMap((entry) => entry?.lease || []))]
+      const knewLeases = ({ ticket }: WaitingUpdate): boolean => leases.every((lease) => ticket.leases?.includes(lease))
+      const end = this.#updates.findIndex((waiting, at) => followsRevocation[at] && !knewLeases(waiting))
+      for (const { ticket } of this.#updates) commands.order.foundLeases(ticket, leases)
+      return end < 0 ? this.#steps : this.#steps.slice(0, end)
     } catch (error) {
       this.end()
       // In a larger round, the error may concern another update, such as one that lacks a permission. The first then runs alone.
       if (this.#updates.length === 1) this.#first.fail(error)
+      return this.#steps
     }
+  }
+
+  #predictPlain({ writes }: RoundStep): void {
+    for (const write of this.#isOver ? [] : writes) {
+      this.#keys.predictPlain(write)
+      if (write.ticket.id > (this.#lastPlain?.id ?? 0)) this.#lastPlain = write.ticket
+    }
+  }
+
+  /** The last of the plain writes so far that later writes could overtake. */
+  #unsentWrite(): Ticket | null {
+    return this.#lastPlain && (this.#environment.commands.order.unsentUpTo(this.#lastPlain) ?? null)
+  }
+
+  /** Returns that write unless the next update's write can depend on it. */
+  #heldWrite(): Ticket | null {
+    const write = this.#unsentWrite()
+    return write?.isLinkable === false ? write : null
+  }
+
+  /** Resolves when the write is sent or ends, or the round is woken. */
+  #progressOf(write: Ticket): Promise<void> {
+    return new Promise((resolve) => {
+      this.wake = resolve
+      write.onProgress ??= []
+      write.onProgress.push(resolve)
+    })
   }
 
   /** Runs the function until it has seen what the round can confirm. Returns null if the update or the round ends first. */
@@ -107,6 +155,7 @@ export class Round implements RoundControl {
     const { clock } = this.#environment
     for (let needsStored = this.#keys.of(waiting.update).some((seen) => !this.#mayRunOn(seen)); ; needsStored = true) {
       if (needsStored) await this.#written
+      if (needsStored && this.#isOpen(waiting) && this.#keys.of(waiting.update).some(isPredicted)) this.end()
       const startMs = clock.now()
       const run = waiting.run ?? this.#begin(waiting)
       if (run === null) return null
@@ -135,11 +184,11 @@ export class Round implements RoundControl {
   }
 
   /** Functions that wait, but leave the busy key alone, run side by side. Their results are still taken in order. */
-  #runAhead(later: readonly WaitingUpdate[]): void {
+  #runAhead(later: readonly RoundStep[]): void {
     const limits = this.#limits
-    for (const waiting of later.slice(0, limits.functionsAtOnce)) {
+    for (const { waiting, writes } of later.slice(0, limits.functionsAtOnce)) {
       const { update, run } = waiting
-      if (this.#keys.of(update).some(isPredicted)) return
+      if (writes.length > 0 || this.#keys.of(update).some(isPredicted)) return
       if (run === null || (run.outcome !== null && !this.#keys.canConfirm(update, run))) this.#begin(waiting)
     }
     limits.functionsAtOnce *= 2
@@ -147,6 +196,8 @@ export class Round implements RoundControl {
 
   #conclude(waiting: WaitingUpdate, run: FunctionRun, outcome: RunOutcome): void {
     const earlier = this.#written
+    // The cluster has skipped a plain write while the function ran.
+    if (this.#heldWrite() !== null) return this.end()
     if ('changes' in outcome && !isEmpty(outcome.changes)) {
       waiting.run = null
       this.#written = this.#write(waiting, run, outcome.changes).then(async (isWritten) => (await earlier) && isWritten)
@@ -166,11 +217,14 @@ export class Round implements RoundControl {
     const { update, ticket, deadlineMs } = waiting
     const turn = { begunMs: ticket.begunMs ?? this.#environment.clock.now(), deadlineMs, responsesBefore: this.#responsesBefore }
     const confirm = this.#keys.predict(update, changes)
-    const isFirst = this.#writes++ === 0
-    this.#lastLink = new ChainLink(this.#lastLink)
+    const isFirst = this.#writes++ === 0 && this.#lastPlain === null
+    const link = new ChainLink('update', { update: this.#lastLink, write: this.#unsentWrite()?.link ?? null })
+    this.#lastLink = link
     waiting.startWrite()
     try {
-      const written = await writeChanges(this.#environment, update, seen, changes, this.#lastLink)
+      const writing = writeChanges(this.#environment, update, seen, changes, link)
+      this.#environment.commands.order.sentWith(ticket, link)
+      const written = await writing
       if (written !== null) {
         confirm(written)
         waiting.succeed(withWritten(entries, written))
@@ -185,6 +239,7 @@ export class Round implements RoundControl {
       if (!isFirst && error instanceof BalsaError && error.family === 'refused') waiting.waitAgain()
       else waiting.fail(error)
     } finally {
+      ticket.link = null
       if (waiting.isSettled) this.#limits.window.ended(turn, update.budget.hasTime)
     }
     this.end()

@@ -3,6 +3,7 @@ import process from 'node:process'
 import { type BalsaError, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { ROUND_TRIP_MS, rivalStores } from '../../store/rival-stores.test-support.js'
+import type { Store } from '../convenience/types.js'
 
 const never = (): Promise<never> => new Promise(() => undefined)
 const codeOf = (call: Promise<unknown>): Promise<unknown> => call.then(String, ({ code }: BalsaError) => code)
@@ -87,6 +88,76 @@ describe('a write behind an update', () => {
   })
 })
 
+describe('updates and plain writes in turn', () => {
+  const addOne = (sum = 0): number => sum + 1
+  const times = <T>(length: number, make: (at: number) => T[]): T[] => Array.from({ length }, (_, at) => make(at)).flat()
+
+  it.each<[string, (store: Store) => Promise<unknown>, string]>([
+    ['increment', (store) => store.increment('k', 10), '220'],
+    ['put', (store) => store.put('k', '7', { ttlMs: 60_000 }), '7'],
+    ['put if absent', (store) => codeOf(store.put('k', '7', { ifAbsent: true })), '20'],
+    ['append', (store) => store.append('k', ''), '20'],
+    ['touch', (store) => store.touch('k', 60_000), '20'],
+    ['delete', (store) => store.delete('k'), 'undefined'],
+  ])('share one read and two round trips: %s', async (_name, write, last) => {
+    const { store, roundTrips, read } = await setup()
+    const ends = await roundTrips(...times(20, () => [store.json<number>().update('k', addOne), write(store)]))
+    expect([Math.max(...ends), `${await read()}`]).toEqual([3, last])
+  })
+
+  it('keep their order through a conflict, and so do the writes of other keys among them', async () => {
+    const { store, rival, clock, read } = await setup()
+    const add = (letter: string) => store.update('k', (entry) => `${entry?.text()}${letter}`)
+    clock.setTimer(1.5 * ROUND_TRIP_MS, () => void rival.put('k', '-'))
+    const calls = times<Promise<{ revision: number } | null>>(3, (at) => [add('u'), store.append('k', 'w'), store.append('log', `${at}`)])
+    const revisions = (await clock.settled(Promise.all(calls))).map((result) => Number(result?.revision))
+    expect([await read(), await read('log')]).toEqual(['-uwuwuw', '012'])
+    expect(revisions.filter((_, at) => at % 3 > 0)).toEqual(revisions.filter((_, at) => at % 3 > 0).toSorted((a, b) => a - b))
+  })
+
+  it("keep the order of the plain writes if only another key's update must be repeated", async () => {
+    const { store, rival, clock, read } = await setup()
+    const add = (key: string) => [store.update(key, (entry) => `${entry?.text() ?? ''}u`), store.append(key, 'w'), store.append('log', key)]
+    clock.setTimer(1.5 * ROUND_TRIP_MS, () => void rival.put('a', '-'))
+    await clock.settled(Promise.all([...'ababab'].flatMap(add)))
+    expect([await read('a'), await read('b'), await read('log')]).toEqual(['-uwuwuw', 'uwuwuw', 'ababab'])
+  })
+
+  it('go on behind an update that fails, and without a write that is aborted', async () => {
+    const { store, clock, read } = await setup()
+    const abort = new AbortController()
+    const add = (letter: string, options = {}) => store.update('k', (entry) => `${entry?.text() ?? ''}${letter}`, options)
+    const fence = { key: Uint8Array.of(1), createRevision: 1 }
+    const calls = [add('a', { fence }), store.append('k', 'b'), add('c'), store.append('k', 'd', { signal: abort.signal }), add('e')]
+    clock.setTimer(ROUND_TRIP_MS / 2, () => abort.abort())
+    const codes = await clock.settled(Promise.all(calls.map(codeOf)))
+    expect([codes[0], codes[3], await read()]).toEqual(['FENCED', 'ABORTED', 'bce'])
+  })
+
+  it('give a function that changes nothing the stored entry', async () => {
+    const { store, clock } = await setup()
+    const [, { revision }, entry] = await clock.settled(
+      Promise.all([store.update('k', () => 'a'), store.put('k', 'b'), store.update('k', () => undefined)]),
+    )
+    expect([entry?.text(), entry?.modRevision]).toEqual(['b', revision])
+  })
+})
+
+it("an update waits for the revocation of its key's lease, and for no other", async () => {
+  const { store, clock, roundTrips } = await setup()
+  const [own, other] = await clock.settled(Promise.all([store.grantLease(60_000), store.grantLease(60_000)]))
+  await clock.settled(store.put('k', '', { lease: own.id }))
+  expect(
+    await roundTrips(
+      store.revokeLease(other.id),
+      store.update('free', () => ''),
+    ),
+  ).toEqual([1, 2])
+  const look = () => store.update('k', () => undefined)
+  const [before, , after] = await clock.settled(Promise.all([look(), store.revokeLease(own.id), look()]))
+  expect([before?.lease, after]).toEqual([own.id, null])
+})
+
 it("a revocation waits for the updates of its lease's keys, and for others only until they have read", async () => {
   const { store, clock, read, roundTrips } = await setup()
   const [own, other] = await clock.settled(Promise.all([store.grantLease(60_000), store.grantLease(60_000)]))
@@ -103,6 +174,38 @@ it('cancellations and additions of different jobs take no longer together than o
   const pair = (id = '') => Promise.all([queue.cancel(id), queue.add(0, { once: id })])
   const [alone] = await roundTrips(pair(first?.id))
   expect(await roundTrips(...others.map(({ id }) => pair(id)))).toEqual([alone, alone, alone])
+})
+
+describe("a queue's calls keep their order", () => {
+  const [batched, unbatched] = [{}, { deadlineMs: 5000 }]
+
+  it.each([
+    [batched, unbatched],
+    [unbatched, batched],
+  ])('if an addition with %j precedes one with %j, behind a backlog', async (first, second) => {
+    const { store, clock } = await setup()
+    const queue = store.queue<string>('q')
+    const backlog = Array.from({ length: 70 }, () => queue.add('', first))
+    const added = [first, second].flatMap((options, at) => [
+      queue.add('', { ...options, once: 'x' }),
+      queue.add(`${at}`, { ...options, group: 'g' }),
+    ])
+    const [a, g0, b, g1] = await clock.settled(Promise.all([...added, ...backlog]))
+    const [zero, one] = await clock.settled(store.getMany([g0, g1].map((job) => `_jobs/1/q/job/${job?.id}`)))
+    expect([a?.added, b?.added]).toEqual([true, false])
+    expect(zero?.createRevision).toBeLessThan(Number(one?.createRevision))
+  })
+
+  it.each([{ replace: true }, {}])('if a job is cancelled by its id after an addition with its key and %j', async (options) => {
+    const { store, clock } = await setup()
+    const queue = store.queue<string>('q')
+    const { id } = await clock.settled(queue.add('old', { once: 'x' }))
+    const backlog = Array.from({ length: 200 }, () => queue.add(''))
+    const [{ added }, isCancelled] = await clock.settled(
+      Promise.all([queue.add('new', { once: 'x', ...options }), queue.cancel(id), ...backlog]),
+    )
+    expect([added, isCancelled]).toEqual(options.replace ? [true, false] : [false, true])
+  })
 })
 
 it('a lock is released after an earlier update with its fence', async () => {

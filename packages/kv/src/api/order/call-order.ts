@@ -9,26 +9,32 @@
  *   one at a time, whatever their keys.
  * - Writes and updates wait until all earlier watches have started.
  *
+ * By these rules alone, a key that gets updates and writes in turn would change once per round trip at best. So a round of updates can ask
+ * for the writes among them to be *sent early*, when the writes that they wait for are only in flight. The cluster skips such a write if one
+ * of those fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
+ *
  * A call waits only for earlier calls, so they cannot deadlock. But an update's function may await a later call. Reads and writes therefore
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
  */
 import type { Clock } from '@balsa/raft'
-import { CallMap, hasTimedOut, Line } from '@balsa/raft/internal'
-import { ALL_KEYS, type Footprint, type Span } from './footprint.js'
-import { itemBefore, KeyIndex, removeFrom } from './key-index.js'
+import { hasTimedOut, Line } from '@balsa/raft/internal'
+import { ChainLink } from '../calls/chain-link.js'
+import { type Footprint, leaseName, soleKeyOf } from './footprint.js'
+import { itemBefore, removeFrom } from './key-index.js'
 import { PendingUpdates } from './pending-updates.js'
+import { PendingWrites } from './pending-writes.js'
 import { type CallKind, Ticket } from './ticket.js'
+
+/** A larger write is not sent early, because each conflict would send it again. */
+const MAX_EARLY_BYTES = 64 * 1024
 
 export class CallOrder {
   readonly clock: Clock
   /** Whether the server applies writes in the order in which they were sent. */
   readonly keepsOrder: boolean
   readonly updates: PendingUpdates = new PendingUpdates()
-  /** The pending writes, by the keys that they may change, and by those that they read. */
-  readonly #written = new KeyIndex<Ticket>()
-  readonly #compared = new KeyIndex<Ticket>()
-  /** The pending writes that enter those indexes when a call next searches them. */
-  readonly #unindexed = new CallMap<Ticket, true>()
+  readonly writes: PendingWrites = new PendingWrites()
+  readonly #checksDependencies: () => boolean
   /** The writes that have not been sent and the watches that have not started, in call order. */
   readonly #unsent: Ticket[] = []
   readonly #watches: Ticket[] = []
@@ -39,9 +45,13 @@ export class CallOrder {
   readonly #woken: Ticket[] = []
   readonly #dueRechecks = new Set<ReadonlySet<Ticket>>()
   #lastId = 0
+  /** The writes up to this one may be sent early. */
+  #lastEarlyId = 0
   #size = 0
 
-  constructor(clock: Clock, keepsOrder: boolean) {
+  /** `checksDependencies` says whether the cluster can skip a write. */
+  constructor(clock: Clock, keepsOrder: boolean, checksDependencies = (): boolean => false) {
+    this.#checksDependencies = checksDependencies
     this.clock = clock
     this.keepsOrder = keepsOrder
   }
@@ -67,19 +77,56 @@ export class CallOrder {
     return this.#add(new Ticket(++this.#lastId, 'write', footprint))
   }
 
+  /** Takes a ticket for a read that is a step of an earlier call, and so waits only for the calls before that one. */
+  enterBefore(call: Ticket, footprint: Footprint): Ticket {
+    const ticket = new Ticket(call.id, 'read', () => footprint)
+    this.#park(ticket)
+    return ticket
+  }
+
   /** Whether a read with this footprint would have to wait. */
   blocksRead(footprint: () => Footprint): boolean {
     return !this.isIdle && this.#blockerOf(new Ticket(this.#lastId + 1, 'read', footprint)) !== undefined
   }
 
-  /** Whether the update waits for nothing but the updates in `others`. */
+  /** Whether the update waits for nothing but the updates in `others`, and the writes to its own keys. */
   waitsOnlyFor(update: Ticket, others: ReadonlySet<Ticket>): boolean {
-    return this.updates.before(update).every((earlier) => others.has(earlier)) && this.#writeBefore(update) === undefined
+    const isFree = (itemBefore(this.#watches, update) ?? this.#changingConditions(update)) === undefined
+    return isFree && this.updates.before(update).every((earlier) => others.has(earlier))
+  }
+
+  /** Returns the last write up to `write` that counts as not sent. */
+  unsentUpTo(write: Ticket): Ticket | undefined {
+    return itemBefore(this.#unsent, { id: write.id + 1 })
+  }
+
+  /** Lets the writes up to `write` be sent early. */
+  sendEarly(write: Ticket): void {
+    this.#lastEarlyId = Math.max(this.#lastEarlyId, write.id)
+  }
+
+  /** For a write whose turn has come: returns what it must depend on, or null if the calls that it has waited for are over. */
+  linkIfEarly(write: Ticket): ChainLink | null {
+    if (!this.#mayBeEarly(write)) return null
+    const [update = null, previous = null] = [this.#updateBefore(write)?.link, itemBefore(this.#unsent, write)?.link]
+    return update === null && previous === null ? null : new ChainLink('write', { update, write: previous })
   }
 
   /** Records that no later write can overtake this one any more. */
   sent(ticket: Ticket): void {
-    if (removeFrom(this.#unsent, ticket)) this.#wake(ticket.blocked)
+    if (removeFrom(this.#unsent, ticket)) this.#progressed(ticket)
+  }
+
+  /** Records that an update has sent its write, or that a write was sent early. */
+  sentWith(ticket: Ticket, link: ChainLink): void {
+    ticket.link = link
+    if (ticket.id < this.#lastEarlyId || ticket.onProgress !== null) this.#progressed(ticket)
+  }
+
+  /** Records that the cluster has skipped a write. Its turn has come again unless it has a blocker. */
+  waitAgain(write: Ticket): void {
+    write.link = null
+    this.#park(write)
   }
 
   /** Records that the update's function has begun to wait. */
@@ -93,9 +140,10 @@ export class CallOrder {
     this.updates.setPaused(update, false)
   }
 
-  /** Records the leases that the update has found on its keys. The revocation of another lease need not wait for it. */
+  /** Records the leases that the update has found on its keys. It and the revocation of another lease need not wait for each other. */
   foundLeases(update: Ticket, leases: readonly bigint[]): void {
     update.leases = leases
+    if (update.blocker === null && !update.hasLeft) this.#park(update)
     this.#recheckSoon(this.#writesBehindUpdates)
   }
 
@@ -108,30 +156,37 @@ export class CallOrder {
     if (kind === 'read') return
     this.#size -= 1
     if (kind === 'update') this.updates.remove(ticket)
-    else if (kind === 'write' && this.#unindexed.remove(ticket) === undefined) this.#index('remove', ticket)
+    else if (kind === 'write') this.writes.remove(ticket)
     removeFrom(kind === 'watch' ? this.#watches : this.#unsent, ticket)
     if (line !== null && call !== null) {
       line.remove(call)
       if (begunMs !== null) line.turnEnded({ begunMs, deadlineMs: call.deadlineMs }, !hasTimedOut(call, this.clock.now()))
     }
+    this.#progressed(ticket)
+  }
+
+  #progressed(ticket: Ticket): void {
+    const listeners = ticket.onProgress
+    ticket.onProgress = null
     this.#wake(ticket.blocked)
+    if (listeners !== null) for (const listener of listeners) listener()
   }
 
   #add(ticket: Ticket): Ticket {
     if (ticket.kind !== 'read') this.#size += 1
     if (ticket.kind === 'update') this.updates.add(ticket)
-    if (ticket.kind === 'write') this.#unindexed.add(ticket, true)
+    if (ticket.kind === 'write') this.writes.add(ticket)
     return ticket
   }
 
   #blockerOf(ticket: Ticket): Ticket | undefined {
     switch (ticket.kind) {
       case 'read':
-        return this.updates.changing(ticket, ticket.footprint.reads) ?? this.#changing(ticket, ticket.footprint.reads)
+        return this.updates.changing(ticket, ticket.footprint.reads) ?? this.#changingReads(ticket)
       case 'update':
         return this.updates.before(ticket)[0] ?? this.#writeBefore(ticket)
       case 'write':
-        return this.#writeBefore(ticket) ?? this.#updateBefore(ticket)
+        return this.#mayBeEarly(ticket) ? this.#unlinkableBefore(ticket) : (this.#writeBefore(ticket) ?? this.#updateBefore(ticket))
       case 'watch':
         return undefined
     }
@@ -141,33 +196,47 @@ export class CallOrder {
   #updateBefore(write: Ticket): Ticket | undefined {
     const { updates } = this
     if (updates.isEmpty) return undefined
-    const { reads, writes, follows = [], revokes } = write.footprint
+    const { reads, writes, revokes } = write.footprint
     if (revokes !== undefined) return updates.onLease(write, revokes)
-    return updates.changing(write, [...reads, ...writes, ...follows]) ?? updates.fencedBy(write, writes)
+    return updates.fencedBy(write, writes) ?? updates.changing(write, [...reads, ...writes])
   }
 
   /** Returns an earlier watch or write that this write or update must not overtake. */
   #writeBefore(ticket: Ticket): Ticket | undefined {
     const watch = itemBefore(this.#watches, ticket)
     if (ticket.kind === 'write' && this.keepsOrder) return itemBefore(this.#unsent, ticket) ?? watch
-    const { reads, writes } = ticket.footprint
-    return watch ?? this.#changing(ticket, [...reads, ...writes]) ?? this.#compared.findBefore(ticket, writes)
+    const { writes } = ticket.footprint
+    return watch ?? this.#changingConditions(ticket) ?? this.writes.changing(ticket, writes) ?? this.writes.comparing(ticket, writes)
   }
 
-  /** Returns an earlier write that may change one of these keys. */
-  #changing(ticket: Ticket, spans: readonly Span[]): Ticket | undefined {
-    for (let next = this.#unindexed.first; next !== null; next = this.#unindexed.first) {
-      this.#unindexed.remove(next.key)
-      this.#index('add', next.key)
-    }
-    return this.#written.findBefore(ticket, spans)
+  /** Returns an earlier write that may change a key which the call reads. */
+  #changingReads(ticket: Ticket): Ticket | undefined {
+    const { reads } = ticket.footprint
+    return this.writes.changing(ticket, reads) ?? this.writes.revoking(ticket, reads)
   }
 
-  #index(action: 'add' | 'remove', write: Ticket): void {
-    const { reads, writes, revokes } = write.footprint
-    this.#written[action](write, writes)
-    this.#compared[action](write, reads)
-    if (revokes !== undefined) this.#written[action](write, ALL_KEYS)
+  /** Also returns a revocation that may delete a key which the call changes. An update finds out which can when it reads its keys. */
+  #changingConditions(ticket: Ticket): Ticket | undefined {
+    const { kind, leases, footprint } = ticket
+    const revocation =
+      kind === 'update' ? this.writes.changing(ticket, leases?.map(leaseName) ?? []) : this.writes.revoking(ticket, footprint.writes)
+    return this.#changingReads(ticket) ?? revocation
+  }
+
+  #mayBeEarly(write: Ticket): boolean {
+    if (write.id > this.#lastEarlyId || write.held === null) return false
+    return write.held.bytes <= MAX_EARLY_BYTES && write.footprint.revokes === undefined && this.#checksDependencies()
+  }
+
+  /** Returns an earlier call that the write must not overtake, and cannot depend on. It can depend on one update, that of its only key. */
+  #unlinkableBefore(write: Ticket): Ticket | undefined {
+    const previous = itemBefore(this.#unsent, write)
+    const ahead = previous?.isLinkable === false ? previous : itemBefore(this.#watches, write)
+    if (ahead !== undefined) return ahead
+    const update = this.#updateBefore(write)
+    const key = soleKeyOf(write.footprint)
+    const isOfKey = key !== null && update?.footprint.writes.includes(key) === true && this.updates.fencedBy(write, [key]) === undefined
+    return isOfKey && update.isLinkable ? undefined : update
   }
 
   /** Makes the ticket wait for a blocker, if it has one, and returns that. */

@@ -12,8 +12,6 @@ export type Span = ByteString | { readonly from: string; readonly to: string }
 export interface Footprint {
   readonly reads: readonly Span[]
   readonly writes: readonly Span[]
-  /** For a write: keys whose earlier updates it waits for, although later updates need not wait for it. */
-  readonly follows?: readonly Span[]
   /** For a revocation: the lease, whose keys the client does not know. */
   readonly revokes?: bigint
 }
@@ -21,7 +19,7 @@ export interface Footprint {
 /** No byte has this character. So the names that begin with it lie behind all keys, and can stand for leases and for the history. */
 const END_OF_KEYS = '\u0100'
 const HISTORY = `${END_OF_KEYS}history`
-const leaseName = (lease: bigint): string => END_OF_KEYS + lease
+export const leaseName = (lease: bigint): string => END_OF_KEYS + lease
 
 export const ALL_KEYS: readonly Span[] = [{ from: '', to: END_OF_KEYS }]
 export const EVERYTHING: readonly Span[] = [{ from: '', to: '\u0101' }]
@@ -30,6 +28,12 @@ const NONE: readonly Span[] = []
 export const reading = (reads: readonly Span[]): Footprint => ({ reads, writes: NONE })
 export const writing = (writes: readonly Span[]): Footprint => ({ reads: NONE, writes })
 export const NO_KEYS: Footprint = reading(NONE)
+
+/** Returns the key if the footprint names nothing else. */
+export function soleKeyOf({ reads, writes }: Footprint): ByteString | null {
+  const [key, ...others] = [...writes, ...reads]
+  return typeof key === 'string' && others.every((other) => other === key) ? key : null
+}
 
 /** The footprint of granting or revoking the lease of a lock, which has one key. */
 export const lockFootprint = (prefix: Uint8Array, lease: bigint): Footprint =>

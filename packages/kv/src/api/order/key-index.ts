@@ -5,7 +5,7 @@ import type { Span } from './footprint.js'
 
 type Range = Exclude<Span, string>
 
-interface Numbered {
+export interface Numbered {
   /** Rises in call order. */
   readonly id: number
 }
@@ -52,7 +52,7 @@ export class KeyIndex<Item extends Numbered> {
   }
 
   /** Returns the latest item before `item` that overlaps the spans. `pick` chooses among the items of one key or range. */
-  findBefore(item: Item, spans: readonly Span[], pick: typeof itemBefore<Item> = itemBefore): Item | undefined {
+  findBefore(item: Numbered, spans: readonly Span[], pick: typeof itemBefore<Item> = itemBefore): Item | undefined {
     const earlier = countBefore(this.#all, item.id)
     if (earlier === 0) return undefined
     let last: Item | undefined
@@ -111,7 +111,7 @@ function countBefore(items: readonly Numbered[], id: number): number {
   return low
 }
 
-export function itemBefore<Item extends Numbered>(items: readonly Item[], { id }: Item): Item | undefined {
+export function itemBefore<Item extends Numbered>(items: readonly Item[], { id }: Numbered): Item | undefined {
   const count = countBefore(items, id)
   return count === 0 ? undefined : items[count - 1]
 }

@@ -1,4 +1,6 @@
 import type { Line, PendingCall } from '@balsa/raft/internal'
+import type { ChainLink } from '../calls/chain-link.js'
+import type { Draft } from '../calls/commands.js'
 import type { Footprint } from './footprint.js'
 
 /** A `write` is one command. An `update` reads first, and may need several attempts. */
@@ -20,6 +22,12 @@ export class Ticket {
   begunMs: number | null = null
   /** For an update: the leases that its keys had when it last read them. */
   leases: readonly bigint[] | null = null
+  /** For a write that has had to wait: its command, and the size of that. */
+  held: { readonly draft: Draft; readonly bytes: number } | null = null
+  /** The call's write while it is in flight, if the call may have to repeat it. */
+  link: ChainLink | null = null
+  /** Called once, when the call sends its write or ends. */
+  onProgress: (() => void)[] | null = null
   hasLeft = false
   #footprint: Footprint | (() => Footprint)
 
@@ -33,6 +41,11 @@ export class Ticket {
   get footprint(): Footprint {
     if (typeof this.#footprint === 'function') this.#footprint = this.#footprint()
     return this.#footprint
+  }
+
+  /** Whether a later write can be sent that depends on `link`. */
+  get isLinkable(): boolean {
+    return this.link !== null && this.link.holds !== false
   }
 
   /** Lets `call` wait with this ticket. `onTurn` is called when the last blocker has gone. */

@@ -1,0 +1,51 @@
+/** Chooses the updates of a round, and finds the plain writes among them. */
+import type { CallOrder } from '../order/call-order.js'
+import { itemAfter, itemBefore } from '../order/key-index.js'
+import type { Ticket } from '../order/ticket.js'
+import { MAX_ROUND_SIZE } from './round-limits.js'
+import type { WaitingUpdate } from './waiting-update.js'
+import { type Effect, effectOn } from './write-effects.js'
+
+/** A plain write that changes or reads one of an update's keys, after the update before it on that key. */
+export interface WriteAhead {
+  readonly ticket: Ticket
+  readonly name: string
+  readonly effect: Effect
+}
+
+export interface RoundStep {
+  readonly waiting: WaitingUpdate
+  /** In call order for each key. */
+  readonly writes: readonly WriteAhead[]
+}
+
+/** Returns `first` and the updates behind it on its busiest key, up to one that waits for a call which the round cannot take along. */
+export function planRound(order: CallOrder, first: WaitingUpdate, size: number): RoundStep[] {
+  const busiest = first.update.names.map((name) => order.updates.of(name)).reduce((a, b) => (b.length > a.length ? b : a), [])
+  const steps: RoundStep[] = [{ waiting: first, writes: [] }]
+  const tickets = new Set([first.ticket])
+  const keys = new Set(first.update.names)
+  for (let ticket = itemAfter(busiest, first.ticket); ticket !== undefined && steps.length < size; ticket = itemAfter(busiest, ticket)) {
+    const waiting = ticket.call as WaitingUpdate
+    for (const name of waiting.update.names) keys.add(name)
+    if (waiting.round !== null || keys.size > MAX_ROUND_SIZE || !order.waitsOnlyFor(ticket, tickets)) break
+    const writes = writesAhead(order, waiting)
+    if (writes === null) break
+    steps.push({ waiting, writes })
+    tickets.add(ticket)
+  }
+  return steps
+}
+
+/** Returns null if the effect of a write is unknown, or if one is no longer held, so that the round's read may or may not show it. */
+function writesAhead(order: CallOrder, { ticket: update, update: { names } }: WaitingUpdate): WriteAhead[] | null {
+  const writes: WriteAhead[] = []
+  for (const name of names) {
+    for (const ticket of order.writes.between(itemBefore(order.updates.of(name), update), update, name)) {
+      const effect = order.keepsOrder && ticket.blocker !== null && ticket.held !== null ? effectOn(name, ticket.held.draft) : null
+      if (effect === null) return null
+      writes.push({ ticket, name, effect })
+    }
+  }
+  return writes
+}
