@@ -123,6 +123,16 @@ export class SegmentSet {
     }
   }
 
+  /** Reads bytes that the caller verifies. Returns false instead of reporting a failure: the caller then uses `read`. */
+  tryRead(segment: number, offset: number, into: Uint8Array): boolean {
+    try {
+      this.get(segment).read(offset, into)
+      return true
+    } catch {
+      return false
+    }
+  }
+
   #readVerified({ segment: id, crc }: Pointer, offset: number, into: Uint8Array): void {
     const segment = this.get(id)
     segment.read(offset, into)

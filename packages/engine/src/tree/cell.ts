@@ -35,6 +35,10 @@ export function nextPart(bytes: Uint8Array, part: number): number {
   return part + POINTER_PART_BYTES + (tag === WITH_HEAD ? HEAD_BYTES : 0)
 }
 
+/** Whether the cell is one pointer and nothing else, as every larger value outside the history is. */
+export const isSinglePointer = (bytes: Uint8Array, start: number, end: number): boolean =>
+  isPointer(bytes, start) && nextPart(bytes, start) === end
+
 export function setInlinePart(bytes: Uint8Array, part: number, content: Uint8Array, length: number): void {
   setU16(bytes, part, length)
   copy(content, 0, bytes, part + TAG_BYTES, length)
@@ -83,12 +87,12 @@ export function readValue(
 }
 
 /** Small values are allocated from a shared buffer of this size, because a separate allocation costs more than the read. */
-const SLAB_BYTES = 16 * 1024
+export const SLAB_BYTES: number = 16 * 1024
 const EMPTY = new Uint8Array(0)
 let slab = new ArrayBuffer(0)
 let slabUsed = SLAB_BYTES
 
-function allocate(length: number): Uint8Array {
+export function allocate(length: number): Uint8Array {
   if (length === 0) return EMPTY
   if (length > SLAB_BYTES / 4) return new Uint8Array(length)
   if (slabUsed + length > SLAB_BYTES) {

@@ -9,10 +9,11 @@ import {
   type TableRange,
   type TableReader,
 } from '@balsa/kv'
-import { readValue, valueLength } from './cell.js'
+import { isSinglePointer, pointerOf, readValue, valueLength } from './cell.js'
 import { type Leaf, Position } from './leaf.js'
 import { childIndex, type Link, type Roots } from './node.js'
 import type { NodeStore } from './node-store.js'
+import { SharedRead } from './shared-read.js'
 
 export const TABLE_INDEX: Readonly<Record<Table, number>> = perTable((table) => TABLES.indexOf(table))
 
@@ -24,6 +25,7 @@ interface Visitor {
 }
 
 const position = new Position()
+const UNREAD = new Uint8Array(0)
 
 export class TablesReader implements TableReader {
   readonly nodes: NodeStore
@@ -79,14 +81,29 @@ export class TablesReader implements TableReader {
 
   page(table: Table, range: TableRange, limit: number, maxBytes?: number): readonly TableEntry[] {
     const page = new Page(limit, maxBytes)
+    const shared = new SharedRead(this.nodes.segments)
+    /** Returns whether the page has room and time for another entry. */
+    const add = (key: ByteString, leaf: Leaf, at: number): boolean => {
+      const start = leaf.cellStart(at)
+      if (!isSinglePointer(leaf.bytes, start, leaf.cellEnd(at))) return page.add({ key, value: this.#value(leaf, at) })
+      const pointer = pointerOf(leaf.bytes, start)
+      if (!shared.accepts(pointer)) {
+        shared.finish()
+        if (range.isTimeUp?.() === true) return false
+      }
+      const entry = { key, value: UNREAD }
+      shared.add(pointer, entry)
+      return page.add(entry, pointer.length)
+    }
     const visitor: Visitor = {
       reverse: range.reverse === true,
       left: limit,
       visit: (key, leaf, at) => {
-        if (!page.add({ key, value: this.#value(leaf, at) }) || range.isTimeUp?.() === true) visitor.left = 0
+        if (!add(key, leaf, at) || range.isTimeUp?.() === true) visitor.left = 0
       },
     }
     this.#walk(this.rootOf(table), range.from, range.to, visitor)
+    shared.finish()
     return page.entries
   }
 

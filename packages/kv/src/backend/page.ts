@@ -41,9 +41,9 @@ export class Page {
   }
 
   /** Adds an entry to a page that is not full. Returns whether there is room for another. */
-  add(entry: TableEntry): boolean {
+  add(entry: TableEntry, valueBytes: number = entry.value.length): boolean {
     this.entries.push(entry)
-    this.#bytesLeft -= entry.key.length + entry.value.length
+    this.#bytesLeft -= entry.key.length + valueBytes
     return !this.isFull
   }
 

@@ -1,0 +1,58 @@
+import type { Pointer } from '../files/pointer.js'
+import type { SegmentSet } from '../files/segment-set.js'
+import { allocate, SLAB_BYTES } from './cell.js'
+
+/** An entry whose value is set once it has been read. */
+interface PendingEntry {
+  value: Uint8Array
+}
+
+/**
+ * Collects values that follow each other in a segment, upwards or downwards, and reads them with one call. No gap is allowed, so the call
+ * reads no byte that was not asked for. The values share a buffer that any of them keeps alive, so it is no larger than a slab.
+ */
+export class SharedRead {
+  readonly #segments: SegmentSet
+  #pointers: Pointer[] = []
+  #entries: PendingEntry[] = []
+  #start = 0
+  #end = 0
+
+  constructor(segments: SegmentSet) {
+    this.#segments = segments
+  }
+
+  /** Whether the value can be added without a `finish` first. */
+  accepts({ segment, offset, length }: Pointer): boolean {
+    const [first] = this.#pointers
+    if (first === undefined) return true
+    const isNeighbour = segment === first.segment && (offset === this.#end || offset + length === this.#start)
+    return isNeighbour && this.#end - this.#start + length <= SLAB_BYTES
+  }
+
+  add(pointer: Pointer, entry: PendingEntry): void {
+    const isFirst = this.#pointers.length === 0
+    if (isFirst || pointer.offset < this.#start) this.#start = pointer.offset
+    if (isFirst || pointer.offset === this.#end) this.#end = pointer.offset + pointer.length
+    this.#pointers.push(pointer)
+    this.#entries.push(entry)
+  }
+
+  /** Reads and verifies the values that were added, and sets them in their entries. Fails like `SegmentSet.read`. */
+  finish(): void {
+    const [pointers, entries] = [this.#pointers, this.#entries]
+    const [first] = pointers
+    if (first === undefined) return
+    this.#pointers = []
+    this.#entries = []
+    const bytes = allocate(this.#end - this.#start)
+    const isRead = pointers.length > 1 && this.#segments.tryRead(first.segment, this.#start, bytes)
+    for (const [index, pointer] of pointers.entries()) {
+      const at = pointer.offset - this.#start
+      const value = pointers.length === 1 ? bytes : bytes.subarray(at, at + pointer.length)
+      // After any failure the value is read alone, which retries and reports damage as every other read does.
+      if (!isRead || this.#segments.context.crc32(value) !== pointer.crc) this.#segments.read(pointer, value)
+      ;(entries[index] as PendingEntry).value = value
+    }
+  }
+}
