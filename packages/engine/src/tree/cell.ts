@@ -50,6 +50,13 @@ export function setPointerPart(bytes: Uint8Array, part: number, pointer: Pointer
   copy(content, 0, bytes, part + POINTER_PART_BYTES, HEAD_BYTES)
 }
 
+/** Returns a copy of the head of a part that has one. */
+export function headOf(bytes: Uint8Array, part: number): Uint8Array {
+  const head = allocate(HEAD_BYTES)
+  copy(bytes, part + POINTER_PART_BYTES, head, 0, HEAD_BYTES)
+  return head
+}
+
 /** Copies a cell, but omits the 20-byte head (see above) that follows its first pointer. */
 export function copyCell(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
   if (!hasHead(from, start)) return copy(from, start, to, at, end - start)

@@ -9,7 +9,7 @@ import {
   type TableRange,
   type TableReader,
 } from '@balsa/kv'
-import { isSinglePointer, pointerOf, readValue, valueLength } from './cell.js'
+import { HEAD_BYTES, hasHead, headOf, isSinglePointer, pointerOf, readValue, valueLength } from './cell.js'
 import { type Leaf, Position } from './leaf.js'
 import { childIndex, type Link, type Roots } from './node.js'
 import type { NodeStore } from './node-store.js'
@@ -87,6 +87,10 @@ export class TablesReader implements TableReader {
       const start = leaf.cellStart(at)
       if (!isSinglePointer(leaf.bytes, start, leaf.cellEnd(at))) return page.add({ key, value: this.#value(leaf, at) })
       const pointer = pointerOf(leaf.bytes, start)
+      if (range.needsValue !== undefined && hasHead(leaf.bytes, start) && pointer.length > HEAD_BYTES) {
+        const head = headOf(leaf.bytes, start)
+        if (!range.needsValue(head, pointer.length)) return page.add({ key, value: head, fullBytes: pointer.length })
+      }
       if (!shared.accepts(pointer)) {
         shared.finish()
         if (range.isTimeUp?.() === true) return false

@@ -57,6 +57,8 @@ export const MAX_TABLE_VALUE_BYTES: number = 10 * 1024 * 1024 + 32 * 1024
 export interface TableEntry {
   readonly key: ByteString
   readonly value: Uint8Array
+  /** Set only if `value` holds just the first bytes, because of {@link TableRange.needsValue}: the length of the whole value. */
+  readonly fullBytes?: number
 }
 
 /** The half-open range `from` <= key < `to`. It is empty if `from` >= `to`. */
@@ -69,6 +71,11 @@ export interface TableRange {
   readonly reverse?: boolean
   /** Lets a disk backend end a `page` early: it may stop after any entry once this returns true. */
   readonly isTimeUp?: () => boolean
+  /**
+   * Lets a disk backend skip reads in a `page`. It may pass the verified first bytes of a value and its length, and if this returns false,
+   * put those bytes in place of the value. `maxBytes` still counts the whole value. The function must not use the tables.
+   */
+  readonly needsValue?: ((head: Uint8Array, fullBytes: number) => boolean) | undefined
 }
 
 export interface CountedKeys {

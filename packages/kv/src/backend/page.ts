@@ -41,7 +41,7 @@ export class Page {
   }
 
   /** Adds an entry to a page that is not full. Returns whether there is room for another. */
-  add(entry: TableEntry, valueBytes: number = entry.value.length): boolean {
+  add(entry: TableEntry, valueBytes: number = entry.fullBytes ?? entry.value.length): boolean {
     this.entries.push(entry)
     this.#bytesLeft -= entry.key.length + valueBytes
     return !this.isFull
