@@ -1,10 +1,11 @@
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
+import { invariant } from '@balsa/raft'
 import { ENTRY_HEAP_BYTES, SEEN_KEY_BYTES } from '../model/limits.js'
 import type { Expiry } from './expiry.js'
-import type { VersionReader } from './reader.js'
+import { NO_VALUES, type ValueFilter, type VersionReader } from './reader.js'
 import type { KeyEntry } from '../model/key-record.js'
 import { SortedEntries } from './sorted-entries.js'
-import { CurrentWalk, PAGE_KEYS, PastWalk, SingleKey, UnexpiredWalk, type Walk } from './walks.js'
+import { CurrentWalk, type Demand, PAGE_KEYS, PastWalk, SingleKey, UnexpiredWalk, type Walk, type WalkedEntry } from './walks.js'
 import { boundsOf, ENTRY_BYTES, isFiltered, type RangeRequest, type RangeResult } from '../model/key-range.js'
 
 /** Returns the revision to scan at, or null to scan the current keys, which is faster. `present` is the store's revision. */
@@ -32,6 +33,8 @@ export class RangeScan {
   /** Collects and sorts the entries, or null for a range in key order. */
   readonly #sorted: SortedEntries | null
   readonly #filtered: boolean
+  /** The values that the result, or its order, depends on. */
+  readonly #values: ValueFilter
   readonly #maxBytes: number
   readonly #maxHeldBytes: number
   readonly #entries: KeyEntry[] = []
@@ -71,6 +74,8 @@ export class RangeScan {
     const isSorted = request.sortTarget !== 'key'
     this.#sorted = isSorted ? new SortedEntries(orderOf(request), request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit) : null
     this.#filtered = isFiltered(request)
+    const passes: ValueFilter = this.#filtered ? (head) => this.#passes(head) : null
+    this.#values = request.keysOnly && request.sortTarget !== 'value' ? NO_VALUES : passes
     this.#maxBytes = maxBytes
     this.#maxHeldBytes = maxHeldBytes
     const walk = this.#walkOf(reader, revision, hasFixedPages)
@@ -86,8 +91,7 @@ export class RangeScan {
     const reverse = request.descending && !isSorted && !request.countOnly
     const { from, to } = boundsOf(request)
     if (revision !== null) return new PastWalk(reader, { from, to, reverse }, revision, hasFixedPages)
-    const pageKeys = request.limit > 0 && !isSorted && !this.#filtered ? Math.min(PAGE_KEYS, request.limit + 1) : PAGE_KEYS
-    return new CurrentWalk(reader, from, to, reverse, pageKeys)
+    return new CurrentWalk(reader, from, to, reverse)
   }
 
   /** Whether a sorted scan exceeded its size limits. It then has no result. */
@@ -118,7 +122,8 @@ export class RangeScan {
   }
 
   /**
-   * The read cost so far: each value read, plus SEEN_KEY_BYTES. It does not depend on step sizes, and excludes keys that are only counted.
+   * The read cost so far: each value, plus SEEN_KEY_BYTES. It excludes keys that are only counted. It can refuse a transaction, so it
+   * depends neither on step sizes nor on which values the backend has skipped.
    */
   get seenBytes(): number {
     return this.#seenBytes
@@ -165,18 +170,33 @@ export class RangeScan {
     return limit
   }
 
+  get #isFull(): boolean {
+    const { limit } = this.#request
+    return (limit > 0 && this.#found >= limit) || this.#bytes >= this.#maxBytes
+  }
+
+  #demand(): Demand {
+    const { limit, keysOnly } = this.#request
+    const found = this.#found
+    // A sorted scan has the same pages in every release: see `hasFixedPages`.
+    if (this.#sorted !== null) return { values: this.#values, keys: Infinity, bytes: Infinity, found }
+    // A full result reads on only to learn whether there are more keys.
+    if (this.#isFull) return { values: NO_VALUES, keys: 1, bytes: Infinity, found }
+    if (keysOnly) return { values: NO_VALUES, keys: limit > 0 ? limit - found + 1 : Infinity, bytes: Infinity, found }
+    return { values: this.#values, keys: limit > 0 ? limit - found : Infinity, bytes: this.#maxBytes - this.#bytes, found }
+  }
+
   #takeSome(): number {
-    const entries = this.#walk.next()
+    const entries = this.#walk.next(this.#demand())
     if (entries === null) {
       this.#finished = true
       return 1
     }
-    const { limit } = this.#request
     for (let at = 0; at < entries.length; at++) {
-      const entry = entries[at] as KeyEntry
-      this.#seenBytes += SEEN_KEY_BYTES + entry.value.length
+      const entry = entries[at] as WalkedEntry
+      this.#seenBytes += seenBytesOf(entry)
       if (!this.#filtered || this.#passes(entry)) {
-        if ((limit > 0 && this.#found >= limit) || this.#bytes >= this.#maxBytes) {
+        if (this.#isFull) {
           this.#cutOff(entries.length - at)
           break
         }
@@ -187,8 +207,9 @@ export class RangeScan {
     return PAGE_KEYS
   }
 
-  #answer(entry: KeyEntry): void {
+  #answer(entry: WalkedEntry): void {
     const { keysOnly } = this.#request
+    invariant(keysOnly || entry.skippedBytes === undefined, 'a value that is returned has been read')
     this.#entries.push(keysOnly ? withoutValue(entry) : entry)
     this.#found += 1
     this.#keyBytes += entry.key.length
@@ -210,11 +231,11 @@ export class RangeScan {
 
   /** Reads the next page of a sorted scan into `sorted`. */
   #collectSome(sorted: SortedEntries): number {
-    const entries = this.#walk.next()
+    const entries = this.#walk.next(this.#demand())
     const { limit, keysOnly, sortTarget } = this.#request
     for (const entry of entries ?? []) {
       this.#count += 1
-      this.#seenBytes += SEEN_KEY_BYTES + entry.value.length
+      this.#seenBytes += seenBytesOf(entry)
       if (this.#filtered && !this.#passes(entry)) continue
       sorted.add(keysOnly && sortTarget !== 'value' ? withoutValue(entry) : entry)
       this.#collectedBytes += answerBytes(entry, keysOnly)
@@ -241,7 +262,7 @@ export class RangeScan {
     this.#finished = true
   }
 
-  #passes({ modRevision, createRevision }: KeyEntry): boolean {
+  #passes({ modRevision, createRevision }: Pick<KeyEntry, 'modRevision' | 'createRevision'>): boolean {
     const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = this.#request
     return (
       modRevision >= minModRevision &&
@@ -258,10 +279,19 @@ export class RangeScan {
  */
 function isHistoryCheck(reader: VersionReader, { key, rangeEnd, revision, keysOnly, countOnly }: RangeRequest): boolean {
   if (rangeEnd.length > 0 || revision === 0 || !keysOnly || countOnly) return false
-  return reader.at(keyToString(key), revision)?.modRevision === revision
+  return reader.at(keyToString(key), revision, NO_VALUES)?.modRevision === revision
 }
 
-const withoutValue = (entry: KeyEntry): KeyEntry => ({ ...entry, value: EMPTY })
+const withoutValue = ({ key, createRevision, modRevision, version, lease }: KeyEntry): KeyEntry => ({
+  key,
+  createRevision,
+  modRevision,
+  version,
+  lease,
+  value: EMPTY,
+})
+
+const seenBytesOf = ({ value, skippedBytes = value.length }: WalkedEntry): number => SEEN_KEY_BYTES + skippedBytes
 
 const answerBytes = ({ key, value }: KeyEntry, keysOnly: boolean): number => key.length + (keysOnly ? 0 : value.length) + ENTRY_BYTES
 

@@ -5,7 +5,7 @@ import { PAGE_BYTES } from '../backend/page.js'
 import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
 import { EventFinder } from './history.js'
 import type { HistoryBlock } from './history-block.js'
-import { decodeHead, decodeRecord, type StoredRecord } from './record.js'
+import { decodeEntry, decodeHead, decodeRecord, holdsHead, type StoredHead, type StoredRecord } from './record.js'
 import type { KeyRecord } from '../model/key-record.js'
 import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32At, versionOf } from './table-keys.js'
 
@@ -13,6 +13,10 @@ import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32
 export const STEP_BYTES: number = 512 * 1024
 /** In a step's byte budget, each byte of a key counts this many times, because on disk a long key is split into parts found by hash. */
 const KEY_BYTE_WEIGHT = 16
+
+/** Says whether the caller needs the value of a current version. Null stands for all of them. A value that is not needed may be empty. */
+export type ValueFilter = ((head: StoredHead) => boolean) | null
+export const NO_VALUES: ValueFilter = () => false
 
 /** Reads versions of keys from the live tables, a batch or a snapshot. The caller must check that the revision is readable. */
 export class VersionReader {
@@ -33,7 +37,11 @@ export class VersionReader {
     this.#events.forget()
   }
 
-  current(key: ByteString): StoredRecord | undefined {
+  current(key: ByteString, filter: ValueFilter = null): StoredRecord | undefined {
+    if (filter !== null) {
+      const [entry] = this.page({ from: key, to: `${key}\0` }, 1, filter)
+      return entry && decodeEntry(entry)
+    }
     const bytes = this.tables.get('current', key)
     if (bytes === undefined) return undefined
     this.recordRead(bytes.length, key)
@@ -41,8 +49,16 @@ export class VersionReader {
   }
 
   /** Returns up to `limit` current entries of the range, fewer for large values or a slow disk. An empty page means an empty range. */
-  page({ from, to, reverse = false }: TableRange, limit: number): readonly TableEntry[] {
-    const page = this.tables.page('current', { from, to, reverse, isTimeUp: this.timer.isUp }, limit, PAGE_BYTES)
+  page(
+    { from, to, reverse = false }: TableRange,
+    limit: number,
+    filter: ValueFilter = null,
+    maxBytes: number = PAGE_BYTES,
+  ): readonly TableEntry[] {
+    // Large revisions and a lease can make the metadata longer than the bytes that the backend offers.
+    const needsValue =
+      filter === null ? undefined : (head: Uint8Array, bytes: number) => !holdsHead(head) || filter(decodeHead(head, bytes))
+    const page = this.tables.page('current', { from, to, reverse, isTimeUp: this.timer.isUp, needsValue }, limit, maxBytes)
     for (const { key, value } of page) this.recordRead(value.length, key)
     return page
   }
@@ -60,8 +76,8 @@ export class VersionReader {
   }
 
   /** Returns the key's version at `revision`, or undefined if it did not exist then. */
-  at(key: ByteString, revision: number): KeyRecord | undefined {
-    const current = this.current(key)
+  at(key: ByteString, revision: number, filter: ValueFilter = null): KeyRecord | undefined {
+    const current = this.current(key, filter)
     return current !== undefined && current.modRevision <= revision ? current : this.pastAt(key, revision, current)
   }
 

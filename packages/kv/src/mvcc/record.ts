@@ -10,7 +10,7 @@
  * revision.
  */
 import { BalsaError, ByteReader, varintLength } from '@balsa/raft'
-import type { WriteBatch } from '../backend/backend.js'
+import type { TableEntry, WriteBatch } from '../backend/backend.js'
 import type { KeyRecord } from '../model/key-record.js'
 
 export interface RecordHead extends Omit<KeyRecord, 'value'> {
@@ -27,7 +27,7 @@ export interface StoredHead extends RecordHead {
   readonly isPrefix: boolean
 }
 
-/** A decoded record. `value` is empty if `isPrefix` is true. */
+/** A decoded record. `value` is empty if `isPrefix` is true, or if the reader did not need it. */
 export interface StoredRecord extends StoredHead, KeyRecord {}
 
 const Flag = { lease: 1, chain: 2, prefix: 4, place: 8 } as const
@@ -163,6 +163,30 @@ export function decodeRecord(bytes: Uint8Array): StoredRecord {
   const { createRevision, modRevision, version, lease, chain, place, valueBytes, isPrefix } = decodeHead(bytes)
   const value = isPrefix ? EMPTY : bytes.subarray(cursor)
   return { createRevision, modRevision, version, lease, chain, place, value, valueBytes, isPrefix }
+}
+
+/** Whether the first bytes of a current record hold all of its metadata. */
+export function holdsHead(bytes: Uint8Array): boolean {
+  const flags = bytes[0] as number
+  let at = afterVarint(bytes, afterVarint(bytes, afterVarint(bytes, 1)))
+  if ((flags & Flag.lease) !== 0) at += LEASE_BYTES
+  if ((flags & Flag.chain) !== 0) at = afterVarint(bytes, at)
+  if ((flags & Flag.place) !== 0) at = afterVarint(bytes, at)
+  return at <= bytes.length
+}
+
+/** The offset after the varint at `start`. It exceeds the length of `bytes` if they end first. */
+function afterVarint(bytes: Uint8Array, start: number): number {
+  let at = start
+  while (at < bytes.length && (bytes[at] as number) >= 0x80) at++
+  return at + 1
+}
+
+/** Decodes an entry of the `current` table. Its `value` is empty if the backend has skipped it. */
+export function decodeEntry({ value, fullBytes }: TableEntry): StoredRecord {
+  if (fullBytes === undefined) return decodeRecord(value)
+  const { createRevision, modRevision, version, lease, chain, place, valueBytes, isPrefix } = decodeHead(value, fullBytes)
+  return { createRevision, modRevision, version, lease, chain, place, value: EMPTY, valueBytes, isPrefix }
 }
 
 /** Throws MALFORMED unless bytes from a snapshot are a valid record with a revision up to `newest`. */

@@ -5,28 +5,53 @@ import { PAGE_BYTES } from '../backend/page.js'
 import { isKeyLease } from '../model/lease-ids.js'
 import { DeletedKeys } from './deleted-keys.js'
 import type { Expiry } from './expiry.js'
-import type { VersionReader } from './reader.js'
-import { decodeRecord, type StoredRecord } from './record.js'
+import { NO_VALUES, type ValueFilter, type VersionReader } from './reader.js'
+import { decodeEntry, type StoredRecord } from './record.js'
 import type { KeyEntry, KeyRecord } from '../model/key-record.js'
 
 export const PAGE_KEYS = 64
 
+/** An entry of a walk. Its value may be empty if the scan did not need it. */
+export interface WalkedEntry extends KeyEntry {
+  /** Set only if the value was skipped: its length. */
+  readonly skippedBytes?: number
+}
+
+/** What a scan needs of the next page. A value that it once does not need, it never needs later. */
+export interface Demand {
+  readonly values: ValueFilter
+  /** The entries and bytes that the result still has room for. */
+  readonly keys: number
+  readonly bytes: number
+  /** The entries that the result has so far. */
+  readonly found: number
+}
+
+const COUNT_DEMAND: Demand = { values: NO_VALUES, keys: PAGE_KEYS, bytes: PAGE_BYTES, found: 0 }
+
+/**
+ * Reads a page that ends where the result is full, so that no value beyond it is read. Once keys have been left out, a page may also be as
+ * long as their number, because a run of expired or filtered keys would otherwise take a page for each.
+ */
+function pageFor(reader: VersionReader, range: TableRange, demand: Demand, walked: number, values: ValueFilter): readonly TableEntry[] {
+  const leftOut = walked - demand.found
+  const keys = Math.min(PAGE_KEYS, Math.max(1, demand.keys, leftOut))
+  return reader.page(range, keys, values, leftOut > 0 ? PAGE_BYTES : Math.min(PAGE_BYTES, Math.max(1, demand.bytes)))
+}
+
 /** Iterates once over the keys of a range, in order. */
 export interface Walk {
   /** Returns up to PAGE_KEYS further entries, possibly none, or null at the end. */
-  next(): readonly KeyEntry[] | null
+  next(demand: Demand): readonly WalkedEntry[] | null
   /** Counts about `limit` further keys. Returns null at the end. */
   count(limit: number): number | null
 }
 
-const entryOf = (key: ByteString, record: KeyRecord): KeyEntry => ({
-  key,
-  createRevision: record.createRevision,
-  modRevision: record.modRevision,
-  version: record.version,
-  lease: record.lease,
-  value: record.value,
-})
+function entryOf(key: ByteString, record: KeyRecord & { readonly valueBytes?: number }): WalkedEntry {
+  const { createRevision, modRevision, version, lease, value, valueBytes = value.length } = record
+  if (valueBytes === value.length) return { key, createRevision, modRevision, version, lease, value }
+  return { key, createRevision, modRevision, version, lease, value, skippedBytes: valueBytes }
+}
 
 /** Walks a range of one key, the most common case, with a point read. That is much cheaper than a range seek. */
 export class SingleKey implements Walk {
@@ -41,42 +66,40 @@ export class SingleKey implements Walk {
     this.#revision = revision
   }
 
-  next(): readonly KeyEntry[] | null {
+  next({ values }: Demand): readonly WalkedEntry[] | null {
     if (this.#isOver) return null
     this.#isOver = true
-    const record = this.#revision === null ? this.#reader.current(this.#key) : this.#reader.at(this.#key, this.#revision)
+    const record = this.#revision === null ? this.#reader.current(this.#key, values) : this.#reader.at(this.#key, this.#revision, values)
     return record === undefined ? [] : [entryOf(this.#key, record)]
   }
 
   count(): number | null {
-    return this.next()?.length ?? null
+    return this.next(COUNT_DEMAND)?.length ?? null
   }
 }
 
 export class CurrentWalk implements Walk {
   readonly #reader: VersionReader
   readonly #reverse: boolean
-  #pageKeys: number
+  #walked = 0
   #from: ByteString
   #to: ByteString | null
   #isCounted = false
 
-  constructor(reader: VersionReader, from: ByteString, to: ByteString | null, reverse: boolean, pageKeys: number) {
+  constructor(reader: VersionReader, from: ByteString, to: ByteString | null, reverse: boolean) {
     this.#reader = reader
     this.#from = from
     this.#to = to
     this.#reverse = reverse
-    this.#pageKeys = pageKeys
   }
 
-  next(): readonly KeyEntry[] | null {
-    const page = this.#reader.page(this.#range(), this.#pageKeys)
-    // Only the first page is small. A read with a small limit gets here again only if it is skipping expired keys, so use full pages.
-    this.#pageKeys = PAGE_KEYS
+  next(demand: Demand): readonly WalkedEntry[] | null {
+    const page = pageFor(this.#reader, this.#range(), demand, this.#walked, demand.values)
+    this.#walked += page.length
     const last = page.at(-1)
     if (last === undefined) return null
     this.#passed(last.key)
-    return page.map(({ key, value }) => entryOf(key, decodeRecord(value)))
+    return page.map((entry) => entryOf(entry.key, decodeEntry(entry)))
   }
 
   /** Counts upwards even in a reverse walk, which is safe because `next` is never called afterwards. */
@@ -106,6 +129,7 @@ export class PastWalk implements Walk {
   readonly #reverse: boolean
   readonly #revision: number
   readonly #deleted: DeletedKeys | null
+  #walked = 0
   #from: ByteString
   #to: ByteString | null
 
@@ -123,13 +147,13 @@ export class PastWalk implements Walk {
    * Returns the next page, which may be empty because many consecutive keys may not have existed at the revision. A page is also limited in
    * bytes, because an old value can be large although the current one is small or deleted.
    */
-  next(): readonly KeyEntry[] | null {
+  next(demand: Demand): readonly WalkedEntry[] | null {
     const ahead = this.#ahead
-    if (ahead.length === 0) ahead.push(...this.#reader.page({ from: this.#from, to: this.#to, reverse: this.#reverse }, PAGE_KEYS))
+    if (ahead.length === 0) this.#readAhead(demand)
     const areAllPassed = ahead.length === 0
     let past = this.#nextPast()
     if (areAllPassed && past === undefined) return null
-    const found: KeyEntry[] = []
+    const found: WalkedEntry[] = []
     let mayHaveWaited = false
     for (let visited = 0, pastBytes = 0; visited < PAGE_KEYS && pastBytes < PAGE_BYTES; visited++) {
       if (mayHaveWaited && this.#reader.timer.isUp()) break
@@ -142,7 +166,7 @@ export class PastWalk implements Walk {
       }
       if (living === undefined) break
       ahead.shift()
-      const record = decodeRecord(living.value)
+      const record = decodeEntry(living)
       mayHaveWaited = record.modRevision > this.#revision || past === living.key
       if (record.modRevision <= this.#revision) found.push(entryOf(living.key, record))
       else pastBytes += this.#take(found, living.key, record)
@@ -153,7 +177,14 @@ export class PastWalk implements Walk {
   }
 
   count(): number | null {
-    return this.next()?.length ?? null
+    return this.next(COUNT_DEMAND)?.length ?? null
+  }
+
+  /** A version that is newer than the revision only leads to the older one, so its value is not needed. */
+  #readAhead(demand: Demand): void {
+    const values: ValueFilter = (head) => head.modRevision <= this.#revision && (demand.values?.(head) ?? true)
+    const range = { from: this.#from, to: this.#to, reverse: this.#reverse }
+    this.#walked += this.#ahead.push(...pageFor(this.#reader, range, demand, this.#walked, values))
   }
 
   #isBefore(a: ByteString, b: ByteString): boolean {
@@ -189,7 +220,7 @@ export class UnexpiredWalk implements Walk {
   readonly #revision: number | null
   readonly #reader: VersionReader
   /** The entries of the last page that were not checked for expiry before the step ran out of time. */
-  #unchecked: readonly KeyEntry[] | null = null
+  #unchecked: readonly WalkedEntry[] | null = null
 
   constructor(walk: Walk, expiry: Expiry, revision: number | null, reader: VersionReader) {
     this.#walk = walk
@@ -198,13 +229,13 @@ export class UnexpiredWalk implements Walk {
     this.#reader = reader
   }
 
-  next(): readonly KeyEntry[] | null {
-    const entries = this.#unchecked ?? this.#walk.next()
+  next(demand: Demand): readonly WalkedEntry[] | null {
+    const entries = this.#unchecked ?? this.#walk.next(demand)
     this.#unchecked = null
     if (entries === null || !entries.some(({ lease }) => isKeyLease(lease))) return entries
     this.dependsOnTime = true
     if (this.#revision === null && entries.length > 1 && !this.#expiry.hasBacklog) return entries
-    const shown: KeyEntry[] = []
+    const shown: WalkedEntry[] = []
     for (const [at, entry] of entries.entries()) {
       const isHidden =
         this.#revision === null ? this.#expiry.hides(entry.lease) : this.#expiry.hidesVersion(entry, this.#revision, this.#reader)
@@ -217,7 +248,7 @@ export class UnexpiredWalk implements Walk {
   }
 
   count(limit: number): number | null {
-    if (this.#revision !== null || this.#unchecked !== null || this.#expiry.hasBacklog) return this.next()?.length ?? null
+    if (this.#revision !== null || this.#unchecked !== null || this.#expiry.hasBacklog) return this.next(COUNT_DEMAND)?.length ?? null
     this.dependsOnTime ||= this.#expiry.hasExpiringKeys
     return this.#walk.count(limit)
   }
