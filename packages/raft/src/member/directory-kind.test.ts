@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { asIndex, asMemberId, asTerm, crc32, DurableStorage, EntryType, foundingConfiguration, MemoryFileSystem } from '../index.js'
+import { LATEST_VERSION } from '../base/version-rules.js'
 import { replaceFile } from '../log/replace-file.js'
 import { type KindOptions, REPLICATE_TAG, requireKind, writeLabel } from './directory-kind.js'
 
@@ -34,6 +35,9 @@ it.each([
   ['no state', null, false, 'store replicate replica'],
   ['tables and no command, as on a witness', null, true, 'store'],
   ['a store command and tables', [9, 1], true, 'store'],
+  ['a store command of release 0.6.0 and tables', [14, 1], true, 'store'],
+  ['a store command of the newest format and tables', [8 + LATEST_VERSION, 1], true, 'store'],
+  ['a first byte above all formats', [9 + LATEST_VERSION, 1], false, 'replica'],
   ['a store command without tables', [9, 1], false, 'store replica'],
   ['a command of replicate beside the tables of a failed openStore', [...REPLICATE_TAG], true, 'replicate'],
   ['other bytes', [123], true, 'replica'],

@@ -4,7 +4,7 @@
  *   JSON { kind, incarnation, owner } | newline | CRC-32 of the first line, in decimal | newline
  *
  * Releases up to 0.2.0 neither write nor read it. If it is missing, corrupt or of another incarnation, the kind is recognized from the
- * snapshot or the first command in the log. Those signatures are of released formats, so they never change.
+ * snapshot or the first command in the log. A signature of a released format never changes.
  */
 import { BalsaError } from '../base/errors.js'
 import { dumpLog } from '../log/dump-log.js'
@@ -16,6 +16,7 @@ import type { StoreOptions } from '../log/survey.js'
 import { nullIfDamaged } from '../repair/files.js'
 import { hasTag, sessionTag } from '../replica/sessions/session-format.js'
 import { EntryType } from '../base/types.js'
+import { LATEST_VERSION } from '../base/version-rules.js'
 import { withFile } from '../ports/with-file.js'
 
 export type StateKind = 'store' | 'replicate' | 'replica'
@@ -42,8 +43,8 @@ const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
 export const REPLICATE_TAG = sessionTag('BALSARP1')
 /** The first bytes of the `announce` command that `replicate` writes: the encoding of `['announce',`. */
 const REPLICATE_ANNOUNCEMENT = Uint8Array.from([14, 2, 7, 10, ...new TextEncoder().encode('"announce"')])
-/** The range of format numbers that the first byte of a store command can have. */
-const STORE_FORMATS = { min: 9, max: 13 }
+/** The range of format numbers that the first byte of a store command can have: 8 plus the cluster version that it needs. */
+const STORE_FORMATS = { min: 9, max: 8 + LATEST_VERSION }
 /** A store's snapshot begins with a u32 length and one of these block kinds: header or reference. */
 const STORE_BLOCKS: readonly unknown[] = [1, 5]
 
