@@ -18,6 +18,7 @@ const SERVICES: Readonly<Record<string, Callers>> = {
   'balsa.v1.Store': 'users',
   'balsa.v1.Sessions': 'users',
   'balsa.v1.Node': 'users',
+  'balsa.console': 'users',
   'grpc.health.v1.Health': 'everybody',
   'grpc.reflection.v1.ServerReflection': 'everybody',
   'grpc.reflection.v1alpha.ServerReflection': 'everybody',

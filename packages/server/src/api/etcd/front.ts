@@ -6,6 +6,9 @@ import type { MemberStore } from '@balsa/service'
 import type { AccessGate } from '@balsa/service/internal'
 import { createGrpcServer, type GrpcServer, type GrpcServerOptions } from '../../transport/grpc/grpc-server.js'
 import { balsaEndpoints } from '../balsa-v1/services.js'
+import { isJsonOnly } from '../console/json-method.js'
+import { namespacesEndpoint } from '../console/namespaces.js'
+import { previewsEndpoint } from '../console/previews.js'
 import { guardedEndpoints } from '../guarded-endpoints.js'
 import { errorFields, type Logger } from '../../base/logger.js'
 import { type Endpoint, grpcMethods } from './endpoint.js'
@@ -62,7 +65,7 @@ export class EtcdFront implements HttpFront {
     this.#servesGateway = options.gateway ?? true
     this.#health = new HealthChecks(this.#member, options.caughtUp ?? options.ready)
     this.#lateHeartbeats = options.lateHeartbeats
-    const methods = grpcMethods(endpoints)
+    const methods = grpcMethods(endpoints.filter(({ method }) => !isJsonOnly(method)))
     this.grpcMetrics = new GrpcMetrics(methods)
     this.#grpc = createGrpcServer({
       methods,
@@ -94,7 +97,7 @@ export class EtcdFront implements HttpFront {
   #endpointsFor(principal: Principal, options: EtcdFrontOptions): readonly Endpoint[] {
     // Each user's endpoints are rebuilt whenever permissions change, so nothing may retain the previous ones.
     const member = new EtcdMember({ ...options, principal, sameAs: this.#member, store: options.storeFor(principal) })
-    return etcdEndpoints(member, balsaEndpoints(member))
+    return [...etcdEndpoints(member, balsaEndpoints(member)), previewsEndpoint(member), namespacesEndpoint(member)]
   }
 
   get httpInFlight(): number {

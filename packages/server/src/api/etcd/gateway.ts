@@ -114,8 +114,8 @@ export class Gateway {
   /** Returns true if the path belongs to the gateway, which then responds to the request. */
   handle(path: string, request: IncomingMessage, response: ServerResponse): boolean {
     const route = path.replace(/^\/v3(?:alpha|beta)\//, '/v3/')
-    if (!route.startsWith('/v3/') && !route.startsWith('/balsa/v1/')) return false
     const endpoint = this.#endpoints.get(route)
+    if (endpoint === undefined && !route.startsWith('/v3/') && !route.startsWith('/balsa/v1/')) return false
     const { origin } = request.headers
     if (origin !== undefined && this.#allows(origin)) {
       response.setHeader('Access-Control-Allow-Origin', origin)
