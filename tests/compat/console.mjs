@@ -1,6 +1,7 @@
 // @ts-check
 /** Checks the web console in a browser: every screen, edits and conflicts, member failures, and login. */
 import { join } from 'node:path'
+import { connect } from 'balsa'
 import { Browser } from './browser.mjs'
 import { equal, execute, includes, installed } from './checks.mjs'
 import { root } from '../../scripts/processes.mjs'
@@ -24,6 +25,7 @@ export async function run({ cluster, checks, directory }) {
     await typedTexts({ cluster, checks, directory }, browser)
     await linkedKeys({ cluster, checks, directory }, browser)
     await deletions({ cluster, checks, directory }, browser)
+    await applicationData({ cluster, checks, directory }, browser)
     await checks.check('the page logged no errors or policy violations', () => equal(browser.complaints, []))
     await logIn({ cluster, checks, directory }, browser)
     await failures({ cluster, checks, directory }, browser)
@@ -430,6 +432,53 @@ async function deletions({ cluster, checks }, browser) {
     await browser.click('Watch')
     for (const text of ['shop/name', 'theirs', 'delete', '7 events']) await browser.reads(text)
   })
+}
+
+/** @param {Context} context @param {Browser} browser */
+async function applicationData({ cluster, checks }, browser) {
+  const store = await connect({ endpoints: cluster.endpoints })
+  const app = store.namespace('app/')
+  const rowOf = (/** @type {string} */ name) => browser.page.locator('.keys li', { hasText: name })
+  try {
+    await app.put('session', '{"user":"<img src=x onerror=alert(1)>"}', { ttlMs: 5_400_000 })
+    await app.put('photo', new Uint8Array(1_000_000).fill(0xff))
+    await app.put('blank', '')
+    await checks.check('the list of keys shows previews as text, sizes and the time left', async () => {
+      await browser.evaluate(`location.hash = '#keys/app/'`)
+      await browser.reads('{"user":"<img src=x onerror=alert(1)>"}')
+      includes(await rowOf('session').innerText(), /39 B\s+1 h (29|30) min left/)
+      includes(await rowOf('photo').innerText(), /0xf{100}…\s+977 KiB\s*$/)
+      includes(await rowOf('blank').innerText(), 'empty')
+      equal(await browser.page.locator('.keys img').count(), 0)
+    })
+    await checks.check('previews fit a phone, and a click on one opens its key', async () => {
+      await browser.setAppearance(390, 800, 'dark')
+      equal(await browser.evaluate('document.documentElement.scrollWidth - innerWidth <= 0'), true)
+      await browser.setAppearance(1280, 800, 'dark')
+      await rowOf('session').locator('.value').click({ force: true })
+      await browser.until(`location.hash === '#keys/app/?key=app/session'`)
+    })
+    await checks.check('the queues of namespaces are listed without being named', async () => {
+      await app.namespace('<b>eu</b>/').queue('mail').add({ to: 'ann' })
+      await browser.click('Jobs')
+      await browser.reads('in app/<b>eu</b>/')
+      await browser.click('mail')
+      await browser.reads('Jobs of mail')
+      await browser.reads('Payload')
+      await browser.click('All namespaces')
+      await browser.until(`location.hash === '#jobs'`)
+    })
+    await checks.check('a watch shows the messages of a channel by its name', async () => {
+      await browser.click('Watch')
+      await store.namespace('shop/').channel('news').publish('tea is back')
+      await browser.reads('channel news in shop/')
+      await browser.reads('tea is back')
+      await browser.reads('idle')
+    })
+  } finally {
+    await store.delete({ prefix: 'app/' })
+    await store.close()
+  }
 }
 
 /** @param {string} line a balsactl command line @returns {Promise<number | null>} its exit code */

@@ -109,6 +109,16 @@ describe('a line of the event list', () => {
     expect(line).toEqual({ atMs: 5, type: 'put', revision: 7, key: 'k', value: `${'a'.repeat(200)}…` })
     expect(lineOf({ type: 'delete', entry: { ...entry, value: new Uint8Array(0) } }, 5).value).toBe('')
   })
+
+  it.each([
+    ['_channels/1/news', 'message', 'channel news'],
+    ['socket.io/_channels/1/all//', 'message', 'channel all// in socket.io/'],
+    ['_channels/1/a/_channels/1/b', 'message', 'channel a/_channels/1/b'],
+    ['tv_channels/1/news', 'put', 'tv_channels/1/news'],
+  ])('shows a put of %s as a %s', (key, type, shown) => {
+    const line = lineOf({ type: 'put', entry: { ...entry, key: fromText(key), value: fromText('"hi"') } }, 5)
+    expect(line).toMatchObject({ type, key: shown, value: '"hi"' })
+  })
 })
 
 describe('Tail', () => {

@@ -96,22 +96,26 @@ const pause = (signal: AbortSignal): Promise<void> =>
 /** An event as the list displays it. */
 export interface Line {
   readonly atMs: number
-  readonly type: WatchEvent['type'] | 'gap'
+  readonly type: WatchEvent['type'] | 'message' | 'gap'
   readonly revision: number
   readonly key: string
   readonly value: string
 }
 
 const PREVIEW_LENGTH = 200
+/** A channel's namespace and name. As in a JSON view, a key such as `tv_channels/1/news` is the application's. */
+const CHANNEL_KEY = /^(.*?[^\w\x80-\uffff])??_channels\/1\/(.+)$/s
 
 /** Converts an event to a line with only a preview of the value, because hundreds of full values could take hundreds of megabytes. */
-export const lineOf = ({ type, entry }: WatchEvent, atMs: number): Line => ({
-  atMs,
-  type,
-  revision: entry.modRevision,
-  key: showKey(entry.key),
-  value: type === 'delete' ? '' : preview(entry.value, PREVIEW_LENGTH),
-})
+export function lineOf({ type, entry }: WatchEvent, atMs: number): Line {
+  const key = showKey(entry.key)
+  const line = { atMs, type, revision: entry.modRevision, key, value: type === 'delete' ? '' : preview(entry.value, PREVIEW_LENGTH) }
+  const [, namespace, channel] = CHANNEL_KEY.exec(key) ?? []
+  if (channel === undefined) return line
+  const named = { ...line, key: `channel ${channel}${namespace === undefined ? '' : ` in ${namespace}`}` }
+  // The key of a channel expires a second after its last message.
+  return type === 'put' ? { ...named, type: 'message' } : { ...named, value: 'idle: its last message is no longer stored' }
+}
 
 /** Returns the line that marks events lost to compaction. */
 export const gapLine = (from: number, to: number, atMs: number): Line => {

@@ -5,7 +5,7 @@ import { formatBytes, formatCount } from '../format.js'
 import type { Context, Screen, Seen } from './context.js'
 import { commandLine, facts, h, setAttribute, setChildren, setText, table, tableRow } from './dom.js'
 
-const COLUMNS = ['Member', 'Role', 'Term', 'Health', 'Log', 'Lag', 'Version', 'Clients'] as const
+const COLUMNS = ['Member', 'Role', 'Term', 'Health', 'Log', 'Lag', 'Version', 'Client port'] as const
 
 const BARS = [
   ['applied', 'applied'],
@@ -103,7 +103,8 @@ class MemberRow {
     setText(this.#positions, status === null ? 'unknown' : positionsText(appliedIndex, commitIndex, lastIndex))
     setText(this.#lag, lag === null ? '' : formatCount(lag))
     setText(this.#version, status?.version ?? '')
-    setText(this.#clients, clientAddress === '' ? 'unknown' : clientAddress)
+    // A member that responds has announced its address, if it has one. An application's members usually have only peer ports.
+    setText(this.#clients, clientAddress || (status === null ? 'unknown' : 'none'))
     setAttribute(this.#clients, 'href', clientAddress === '' ? false : `${location.protocol}//${clientAddress}/console`)
   }
 }

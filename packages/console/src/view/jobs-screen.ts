@@ -1,10 +1,11 @@
-/** The jobs screen: queues, schedules and the selected queue's jobs. The URL fragment is `#jobs/NAMESPACE?key=QUEUE`. */
+/** The jobs screen: queues, schedules and the selected queue's jobs. The URL fragment is `#jobs/NAMESPACE?key=QUEUE`. Without a namespace, it lists the queues of all. */
 import type { JobInfo } from '@balsa/kv'
-import { CRON_PREFIX, KeyPrefix, Layout, QueueManager, type QueueSummary, summarize } from '@balsa/kv/internal'
+import { CRON_PREFIX, Layout, QueueManager, type QueueSummary } from '@balsa/kv/internal'
 import { addressOf } from '../address.js'
 import { formatCount, formatDuration, plural } from '../format.js'
 import { Refused } from '../gateway.js'
 import { transactOver } from '../jobs.js'
+import { findNamespaces, type NamespacedQueue, type Namespaces, prefixOf, readQueues } from '../namespaces.js'
 import type { Context, Screen } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, h, setAttribute, setChildren, setText, table, tableRow } from './dom.js'
@@ -14,6 +15,8 @@ const SCHEDULE_COLUMNS = ['Schedule', 'Pattern', 'Last run', 'Next run', 'Overdu
 const JOB_COLUMNS = ['Job', 'State', 'Failures', 'Details', ''] as const
 /** The most queues shown, because each queue takes one or two requests per refresh. */
 const MAX_QUEUES = 100
+/** The search for namespaces reads many keys, so refreshes reuse its result for this long. */
+const SEARCH_REUSE_MS = 30_000
 /** A healthy tick starts within this time. */
 const OVERDUE_MS = 2000
 const MAX_JOBS = 20
@@ -61,20 +64,20 @@ class Rows<Item> {
 class JobsScreen implements Screen {
   readonly element: HTMLElement
   readonly #context: Context
-  readonly #field = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', placeholder: 'none' })
+  readonly #field = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', placeholder: 'all' })
   readonly #status = h('p', { class: 'note', role: 'status' }, 'Loading …')
   readonly #title = h('h2')
   readonly #about = h('p', { class: 'note' })
   readonly #trouble = h('p', { class: 'trouble', role: 'alert' })
   readonly #command = h('div')
-  readonly #queues = new Rows<QueueSummary>('Queues', QUEUE_COLUMNS, (queue) => [
-    this.#link(queue.name, queue.name),
+  readonly #queues = new Rows<NamespacedQueue>('Queues', QUEUE_COLUMNS, (queue) => [
+    this.#link(queue, queue.name),
     formatCount(queue.waiting),
     queue.oldestMs === 0 ? '–' : formatDuration(queue.oldestMs / 1000),
     ...this.#counts(queue),
   ])
-  readonly #schedules = new Rows<QueueSummary>('Schedules', SCHEDULE_COLUMNS, (queue) => [
-    this.#link(queue.name, queue.name.slice(CRON_PREFIX.length)),
+  readonly #schedules = new Rows<NamespacedQueue>('Schedules', SCHEDULE_COLUMNS, (queue) => [
+    this.#link(queue, queue.name.slice(CRON_PREFIX.length)),
     h('code', {}, `${queue.schedule?.pattern} ${queue.schedule?.timeZone}`),
     timeText(queue.schedule?.lastMs ?? null),
     timeText(queue.schedule?.nextMs ?? null),
@@ -83,6 +86,8 @@ class JobsScreen implements Screen {
     ...this.#counts(queue),
   ])
   readonly #jobs = new Rows<JobInfo<unknown>>('Jobs', JOB_COLUMNS, (job) => this.#jobCells(job))
+  readonly #all = h('a', { href: addressOf('jobs', '') }, 'All namespaces')
+  #search: (Namespaces & { readonly atMs: number }) | null = null
   #namespace = ''
   #selected = ''
   /** Counts loads, so that the result of an outdated one is dropped. */
@@ -103,18 +108,24 @@ class JobsScreen implements Screen {
       h('h1', {}, 'Jobs'),
       h('label', {}, 'Namespace', this.#field),
       h('button', {}, 'Open'),
+      this.#all,
     )
     const tables = [this.#queues.element, this.#schedules.element]
     this.element = h('div', {}, form, this.#status, ...tables, this.#title, this.#about, this.#trouble, this.#jobs.element, this.#command)
     const reload = (): void => void (this.element.isConnected && !this.element.hidden && this.#load())
     context.sampledAtMs.watch(() => void (this.#isLoading || this.#isRefused || reload()))
-    context.login.watch(reload)
+    context.login.watch(() => {
+      this.#search = null
+      reload()
+    })
     context.mayChange.watch(reload)
   }
 
   show(namespace: string, queue: string): void {
     this.#namespace = this.#field.value = namespace
     this.#selected = queue
+    this.#all.hidden = namespace === ''
+    if (queue === '') this.#search = null
     this.#jobs.show([], null)
     setText(this.#title, queue === '' ? '' : `Jobs of ${queue}`)
     for (const element of [this.#about, this.#trouble]) setText(element, '')
@@ -124,20 +135,29 @@ class JobsScreen implements Screen {
     void this.#load()
   }
 
-  get #prefix(): KeyPrefix | null {
-    return this.#namespace === '' ? null : new KeyPrefix(this.#namespace)
+  async #readQueues(): Promise<{ readonly all: readonly NamespacedQueue[]; readonly isComplete: boolean }> {
+    const { names, isComplete } = this.#namespace === '' ? await this.#findNamespaces() : { names: [this.#namespace], isComplete: true }
+    // If the user may read no namespace, the member's refusal explains that, and offers a login.
+    return { all: await readQueues(this.#context.gateway, names.length === 0 ? [''] : names, MAX_QUEUES), isComplete }
+  }
+
+  async #findNamespaces(): Promise<Namespaces> {
+    const atMs = Date.now()
+    if (this.#search === null || atMs - this.#search.atMs > SEARCH_REUSE_MS)
+      this.#search = { ...(await findNamespaces(this.#context.gateway)), atMs }
+    return this.#search
   }
 
   #manager(): QueueManager {
-    return new QueueManager(transactOver(this.#context.gateway), new Layout(this.#selected, this.#prefix), Date.now)
+    return new QueueManager(transactOver(this.#context.gateway), new Layout(this.#selected, prefixOf(this.#namespace)), Date.now)
   }
 
   async #load(): Promise<void> {
-    const { gateway, explain, mayChange } = this.#context
+    const { explain, mayChange } = this.#context
     const load = ++this.#loads
     this.#isLoading = true
     try {
-      const [all, jobs] = await Promise.all([summarize(transactOver(gateway), this.#prefix, Date.now, MAX_QUEUES), this.#readJobs()])
+      const [{ all, isComplete }, jobs] = await Promise.all([this.#readQueues(), this.#readJobs()])
       if (load !== this.#loads) return
       const [queues, schedules] = [all.filter(({ schedule }) => schedule === null), all.filter(({ schedule }) => schedule !== null)]
       this.#queues.show(queues, [this.#namespace, this.#selected])
@@ -145,11 +165,13 @@ class JobsScreen implements Screen {
       this.#jobs.show(jobs, mayChange.current)
       const found = `${plural(queues.length, 'queue')} and ${plural(schedules.length, 'schedule')}`
       const more = all.length < MAX_QUEUES ? '' : ` Only the first ${MAX_QUEUES} are shown.`
-      setText(
-        this.#status,
+      const status =
         all.length === 0
           ? 'No queues or schedules. They appear once store.queue or store.cron is in use.'
-          : `${found}. Select one to see its jobs.${more}`,
+          : `${found}. Select one to see its jobs.${more}`
+      setText(
+        this.#status,
+        isComplete ? status : `${status} The store is too large to search completely: type a namespace if it is missing.`,
       )
       const limits = `The first ${MAX_JOBS} in each state are shown, and of a group only the next one.`
       setText(this.#about, this.#selected === '' ? '' : jobs.length === 0 ? 'No jobs.' : limits)
@@ -174,10 +196,10 @@ class JobsScreen implements Screen {
     return (await Promise.all([read('running'), read('dead'), read('waiting')])).flat()
   }
 
-  #link(name: string, label: string): HTMLElement {
-    const link = h('a', { href: addressOf('jobs', this.#namespace, name) }, label)
-    setAttribute(link, 'aria-current', name === this.#selected && 'true')
-    return link
+  #link({ namespace, name }: NamespacedQueue, label: string): HTMLElement {
+    const link = h('a', { href: addressOf('jobs', namespace, name) }, label)
+    setAttribute(link, 'aria-current', namespace === this.#namespace && name === this.#selected && 'true')
+    return namespace === '' ? link : h('div', {}, link, h('div', { class: 'positions' }, `in ${namespace}`))
   }
 
   #counts({ running, dead, workers, waiting, schedule }: QueueSummary): Cell[] {

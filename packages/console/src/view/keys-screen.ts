@@ -1,14 +1,17 @@
-/** The start of the first page. */
+/** The keys screen: a page of keys with their previews, and the panel of the selected key. */
 import { bytesEqual } from '@balsa/kv'
 import { addressOf, readAddress } from '../address.js'
 import { parseKey, showKey } from '../bytes.js'
 import { formatCount, plural, sentence } from '../format.js'
 import { type Change, type Counted, countKeys, deletePrefix, type Page, parentOf, readPage, type Row } from '../keys.js'
+import { readPreviews } from '../previews.js'
 import type { Context, Screen } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, h, setAttribute, setText } from './dom.js'
 import { EntryPanel } from './entry-panel.js'
+import { KeyPreview } from './key-preview.js'
 
+/** The start of the first page. */
 const FIRST = null
 /** The history state that is pushed when an opened key covers the list on a narrow screen. */
 const ONE_KEY = 'key'
@@ -37,6 +40,8 @@ class KeysScreen {
   /** The start key of each page up to the current one. */
   #starts: (Uint8Array | null)[] = [FIRST]
   #next: Uint8Array | null = null
+  /** The previews of the rows that are keys, in order. */
+  #previews: KeyPreview[] = []
   #opened: Uint8Array | null = null
   /** Counts loads, so that the result of an outdated one is dropped. */
   #round = 0
@@ -83,6 +88,9 @@ class KeysScreen {
       this.#deleteAll.hidden = !may
     })
     context.login.watch(() => this.#go(this.#prefix))
+    context.sampledAtMs.watch(() => {
+      for (const preview of this.#previews) preview.countDown()
+    })
     addEventListener('popstate', () => {
       // Leave the view unchanged when the user returns from another screen.
       if (!this.element.hidden && readAddress(location.hash).screen === 'keys') this.#showSelected(history.state === ONE_KEY)
@@ -150,6 +158,7 @@ class KeysScreen {
       const [read, counted] = await Promise.all([page, countKeys(gateway, this.#prefix)])
       if (round !== this.#round) return
       this.#show(read, counted)
+      void this.#showPreviews(read.rows)
     } catch (error) {
       if (round !== this.#round) return
       this.#list.replaceChildren()
@@ -170,8 +179,25 @@ class KeysScreen {
     const page = this.#starts.length === 1 && next === null ? '' : ` Page ${formatCount(this.#starts.length)}.`
     setText(this.#summary, count === 0 ? `No keys ${where}.` : `${plural(count, 'key')} ${where}.${page}`)
     const wasInside = this.#list.contains(document.activeElement)
-    this.#list.replaceChildren(...rows.map((row) => h('li', {}, this.#rowButton(row))))
+    this.#previews = []
+    this.#list.replaceChildren(...rows.map((row) => this.#item(row)))
     if (wasInside) this.#list.querySelector('button')?.focus()
+  }
+
+  /** The list works without previews, so a failure is only noted in their place. */
+  async #showPreviews(rows: readonly Row[]): Promise<void> {
+    const shown = this.#previews
+    const keys = rows.filter(({ type }) => type === 'key').map(({ key }) => key)
+    const previews = await readPreviews(this.#context.gateway, keys).catch(() => [])
+    for (const [at, preview] of shown.entries())
+      preview.show(previews[at] ?? { text: 'no preview', isRemark: true, size: '', leftMs: null })
+  }
+
+  #item(row: Row): HTMLElement {
+    if (row.type === 'folder') return h('li', {}, this.#rowButton(row))
+    const preview = new KeyPreview()
+    this.#previews.push(preview)
+    return h('li', {}, this.#rowButton(row), preview.element)
   }
 
   #rowButton({ type, key }: Row): HTMLElement {
