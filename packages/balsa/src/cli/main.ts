@@ -11,7 +11,7 @@ import { EXIT, EXIT_MEANINGS, type Io } from './io.js'
 import { addJobs } from './job-commands.js'
 import { addMembers } from './member-commands.js'
 import { addUsers } from './user-commands.js'
-import type { CommonFlags } from './options.js'
+import { type CommonFlags, hasSecretFile } from './options.js'
 import { withPassword } from './password.js'
 import { withStatusLine } from './status-line.js'
 import { describeError, exitCodeOf, UsageError } from './text.js'
@@ -42,6 +42,7 @@ function withCommon(command: Command, examples: readonly Example[]): Command {
   return command
     .addOption(common('--endpoints <host:port,...>', 'client addresses of members (environment: BALSA_ENDPOINTS; default: 127.0.0.1:2379)'))
     .addOption(common('--secret-file <file>', "the cluster's secret, for peer://host:port endpoints (environment: BALSA_SECRET)"))
+    .addOption(common('--dotenv <file>', 'like --secret-file, but takes BALSA_SECRET from a file such as .env'))
     .addOption(common('--user <name:password>', 'credentials (environment: BALSA_USER, BALSA_PASSWORD)'))
     .addOption(common('--cacert <file>', 'CA certificate for https:// endpoints (default: the CAs that Node.js trusts)'))
     .addOption(common('--cert <file>', 'client certificate, for mTLS'))
@@ -357,7 +358,7 @@ export async function main(given: readonly string[], io: Io): Promise<number> {
     run = chosen
     path = name
     endpoints = OFFLINE.has(name) ? [] : (flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? '127.0.0.1:2379').split(',')
-    if (flags.secretFile !== undefined) endpoints = endpoints.map((endpoint) => endpoint.replace(/^(?:\w+:\/\/)?/, 'peer://'))
+    if (hasSecretFile(flags)) endpoints = endpoints.map((endpoint) => endpoint.replace(/^(?:\w+:\/\/)?/, 'peer://'))
   })
   if (args[0] === COMPLETE_COMMAND) {
     for (const candidate of complete(program, args.slice(1))) await io.out(`${candidate}\n`)

@@ -18,6 +18,7 @@ export interface CommonFlags extends TlsFlags {
   readonly etcd?: boolean
   readonly user?: string
   readonly secretFile?: string
+  readonly dotenv?: string
 }
 
 export interface CommonOptions {
@@ -33,8 +34,8 @@ export interface CommonOptions {
   readonly login: Login | null
   /** The TLS file names. The files have not been read yet. */
   readonly tls: TlsFlags
-  /** Set if the endpoints are peer ports. The file has not been read yet, and takes precedence over the variable. */
-  readonly secret?: { readonly file: string | undefined; readonly variable: string | undefined }
+  /** Set if the endpoints are peer ports. A file has not been read yet, and takes precedence over the variable. */
+  readonly secret?: { readonly file: string | undefined; readonly dotenv?: string | undefined; readonly variable: string | undefined }
 }
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379'
@@ -42,6 +43,9 @@ const DEFAULT_TIMEOUT = '5s'
 /** Marks a peer port. BALSA_SECRET alone must not: an application's environment has it even if balsactl is used at a client port. */
 const PEER_SCHEME = /(?<=^|,)\s*peer:\/\//gi
 const MAX_WAIT = '60m'
+
+/** Whether a flag names a file with the secret, which makes the endpoints peer ports. */
+export const hasSecretFile = ({ secretFile, dotenv }: CommonFlags): boolean => (secretFile ?? dotenv) !== undefined
 
 /** Validates the common flags, or throws UsageError. `humanFormat` is the default format on a terminal. */
 export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFormat = 'plain'): CommonOptions {
@@ -52,10 +56,11 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
   const timeoutMs = readDuration(flags.timeout ?? DEFAULT_TIMEOUT)
   const { cacert, cert, key } = flags
   const tls = { cacert, cert, key }
-  if (flags.secretFile !== undefined || given.search(PEER_SCHEME) >= 0) {
+  if (hasSecretFile(flags) || given.search(PEER_SCHEME) >= 0) {
     if ((flags.user ?? cacert ?? cert ?? key) !== undefined || endpoints.some(isSecure))
       throw new UsageError('a peer port takes only the secret, which gives all rights: omit --user, https:// and certificates')
-    const secret = { file: flags.secretFile, variable: variable(io, 'BALSA_SECRET') }
+    if (flags.secretFile !== undefined && flags.dotenv !== undefined) throw new UsageError('pass --secret-file or --dotenv, not both')
+    const secret = { file: flags.secretFile, dotenv: flags.dotenv, variable: variable(io, 'BALSA_SECRET') }
     return { endpoints, secure: false, login: null, output, timeoutMs, protocol, tls, secret }
   }
   const login = readLogin(flags.user, io)

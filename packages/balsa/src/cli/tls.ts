@@ -4,6 +4,7 @@ import { normalizePem, pemFault, type PemKind, readTextFileSync, type TlsOptions
 import { pskClientConnect } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
 import type { DialOptions } from '../http2-dialer.js'
+import { secretInDotenv } from './dotenv.js'
 import type { CommonOptions, TlsFlags } from './options.js'
 import { UsageError } from './text.js'
 
@@ -41,12 +42,18 @@ export function memberTls({
   return secure ? read : null
 }
 
-function readSecret({ file, variable }: NonNullable<CommonOptions['secret']>): DialOptions {
-  if (file === undefined && !variable) throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file")
+function readSecret({ file, dotenv, variable }: NonNullable<CommonOptions['secret']>): DialOptions {
+  if (dotenv !== undefined) return dialWith(`--dotenv ${dotenv}`, () => secretInDotenv(readTextFileSync(dotenv)))
+  if (file !== undefined) return dialWith('--secret-file', () => readTextFileSync(file).trim())
+  if (variable) return dialWith('BALSA_SECRET', () => variable)
+  throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file, or --dotenv .env")
+}
+
+function dialWith(source: string, secret: () => string): DialOptions {
   try {
-    return { connect: pskClientConnect(file === undefined ? (variable ?? '') : readTextFileSync(file).trim()) }
+    return { connect: pskClientConnect(secret()) }
   } catch (error) {
-    throw new UsageError(`${file === undefined ? 'BALSA_SECRET' : '--secret-file'}: ${messageOf(error)}`)
+    throw new UsageError(`${source}: ${messageOf(error)}`)
   }
 }
 

@@ -6,7 +6,7 @@ import { escapeControl } from '@balsa/server'
 import { NodeHttp2Dialer } from '../../http2-dialer.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
-import { type CommonFlags, type CommonOptions, commonOptions, readEndpoints, readLogin } from '../options.js'
+import { type CommonFlags, hasSecretFile, type CommonOptions, commonOptions, readEndpoints, readLogin } from '../options.js'
 import { json } from '../output.js'
 import { wholeNumber } from '../selection.js'
 import { UsageError } from '../text.js'
@@ -56,7 +56,7 @@ async function hasAuthentication(client: EtcdClient): Promise<boolean | null> {
 function readSides(flags: MigrateFlags) {
   if (flags.from === undefined || flags.to === undefined)
     throw new UsageError('--from and --to are required: the endpoints (host:port) of each cluster')
-  if (flags.secretFile !== undefined) throw new UsageError('migrate needs client ports, and cannot use --secret-file')
+  if (hasSecretFile(flags)) throw new UsageError('migrate needs client ports, and cannot use --secret-file or --dotenv')
   const [sources, targets] = [readEndpoints(flags.from, '--from'), readEndpoints(flags.to, '--to')]
   const tls = readTls(flags, [...sources, ...targets])
   const sourceTls = { ...tls, ...readTls({ cacert: flags.fromCacert, cert: flags.fromCert, key: flags.fromKey }, sources, '--from-') }

@@ -1,0 +1,41 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { run } from './cli.test-support.js'
+import { secretInDotenv } from './dotenv.js'
+
+it.each([
+  ['A=1\nBALSA_SECRET=ab+/c=\nB=2\n', 'ab+/c='],
+  ['# BALSA_SECRET=old\r\n export BALSA_SECRET = abc # new\r\nMY_BALSA_SECRET=x\r\nBALSA_SECRET_2=y', 'abc'],
+  ['BALSA_SECRET=old\rBALSA_SECRET="a #c"  \r', 'a #c'],
+  ["BALSA_SECRET='a$b\\c'", 'a$b\\c'],
+])('reads the secret in %j', (text, secret) => {
+  expect(secretInDotenv(text)).toBe(secret)
+})
+
+it.each(['hid$den', '"hid$den"', 'hid#den', 'hid den', '"hidden', 'hid\\den', '', '""'])(
+  'refuses %j by its line, without quoting it',
+  (value) => {
+    const read = () => secretInDotenv(`A=1\nBALSA_SECRET=${value}\n`)
+    expect(read).toThrow(/^line 2: /)
+    expect(read).not.toThrow(/hid/)
+  },
+)
+
+it('sends nothing if --dotenv has no usable secret, even with one in the environment', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'balsa-dotenv-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const file = join(directory, '.env')
+  writeFileSync(file, 'CLUSTER_TOKEN=production\n')
+  for (const [args, message] of [
+    [['status', '--dotenv', file], 'no line BALSA_SECRET'],
+    [['--dotenv', `${file}.missing`, 'status'], 'ENOENT'],
+    [['status', '--dotenv', file, '--secret-file', file], 'not both'],
+    [['status', '--dotenv', file, '--user', 'a:b'], 'takes only the secret'],
+    [['migrate', '--from', '127.0.0.1:1', '--to', '127.0.0.1:2', '--dotenv', file], 'needs client ports'],
+  ] as const) {
+    const ran = await run(args, { environment: { BALSA_SECRET: 's'.repeat(32) } })
+    expect(ran).toMatchObject({ code: 2, err: expect.stringContaining(message) })
+  }
+})
