@@ -1,7 +1,7 @@
 /** Lists queues across namespaces, which the member searches for. */
 import { KeyPrefix, type QueueSummary, summarize } from '@balsa/kv/internal'
 import { fromBase64, toText } from './bytes.js'
-import type { Gateway } from './gateway.js'
+import { type Gateway, Refused } from './gateway.js'
 import { transactOver } from './jobs.js'
 
 export interface Namespaces {
@@ -15,11 +15,22 @@ export interface NamespacedQueue extends QueueSummary {
   readonly namespace: string
 }
 
+interface WireNamespaces {
+  readonly namespaces?: readonly string[]
+  readonly isComplete?: boolean
+}
+
+/** `balsactl console` can move an open page to a member of an earlier release, which cannot search. */
+function unlessMissing(error: unknown): WireNamespaces {
+  if (error instanceof Refused && error.status === 404) return { namespaces: [''], isComplete: true }
+  throw error
+}
+
 export const prefixOf = (namespace: string): KeyPrefix | null => (namespace === '' ? null : new KeyPrefix(namespace))
 
 /** Returns the namespaces whose queues the user may read. One that is not UTF-8 is left out, because no URL or command can name it. */
 export async function findNamespaces(gateway: Gateway): Promise<Namespaces> {
-  const found = await gateway.call<{ namespaces?: readonly string[]; isComplete?: boolean }>('console/namespaces', {})
+  const found = await gateway.call<WireNamespaces>('console/namespaces', {}).catch(unlessMissing)
   const names = (found.namespaces ?? []).map((name) => toText(fromBase64(name))).filter((name) => name !== null)
   return { names, isComplete: found.isComplete === true }
 }

@@ -15,8 +15,8 @@ async function storeWith(keys: readonly string[], value = new Uint8Array(0)) {
     await store.execute({ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } })
   }
   const member = etcdMember(store, { clock: new NodeClock() })
-  const search = async () => {
-    const { namespaces, isComplete } = await findNamespaces(member)
+  const search = async (maxReads?: number) => {
+    const { namespaces, isComplete } = await findNamespaces(member, undefined, maxReads)
     return { names: namespaces.map(keyToString), isComplete }
   }
   return { store, member, search }
@@ -43,11 +43,10 @@ describe('the search for namespaces', () => {
   })
 
   it('finds those in and behind a folder that exceeds its budget, and says that it is incomplete', async () => {
-    // Long keys make short pages, so that a few thousand keys stand for millions.
-    const sessions = many(10_000, (at) => `shop/${at}${'x'.repeat(8000)}`)
+    const sessions = many(2000, (at) => `shop/${at}`)
     const { store, search } = await storeWith([...sessions, jobIn('shop/'), jobIn('tenants:7:')])
-    expect(await search()).toEqual({ names: ['', 'shop/', 'tenants:7:'], isComplete: false })
-    expect(store.reads).toHaveLength(1000)
+    expect(await search(5)).toEqual({ names: ['', 'shop/', 'tenants:7:'], isComplete: false })
+    expect(store.reads).toHaveLength(5)
   })
 })
 

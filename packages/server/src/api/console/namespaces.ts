@@ -66,11 +66,11 @@ function restAfter(last: ByteString, to: ByteString | null): Bounds[] {
   return starts.map((start, at) => ({ from: start, to: starts[at + 1] ?? to }))
 }
 
-export async function findNamespaces(member: EtcdMember, caller?: Caller): Promise<Namespaces> {
+export async function findNamespaces(member: EtcdMember, caller?: Caller, maxReads: number = MAX_READS): Promise<Namespaces> {
   const found = new Set<ByteString>([''])
   const unvisited = readableRanges(member)
   const begun: Bounds[] = []
-  for (let reads = 0; reads < MAX_READS && found.size <= MAX_NAMESPACES; reads++) {
+  for (let reads = 0; reads < maxReads && found.size <= MAX_NAMESPACES; reads++) {
     const range = unvisited.shift() ?? begun.shift()
     if (range === undefined) break
     // Only the first read asks the leader. The others cannot see an older state.
