@@ -42,7 +42,7 @@ test('the tutorial goes from one instance to six, and its balsactl commands work
   write('console.sh', codeOf('docs/tutorial.md#see-what-is-going-on', 'sh', 1))
   await run(`${NEW_SHELL} console.sh &`)
   const [, url] = await shows(/Open (http:\S+) /)
-  const { members } = await (await fetch(`${url}console/cluster`)).json()
+  const { members } = JSON.parse(await (await fetch(`${url}console/cluster`)).text())
   assert.deepEqual(members.map((/** @type {{ name: string }} */ { name }) => name).sort(), ['a', 'b', 'c'])
 
   // The file counts only if a command names it.

@@ -17,8 +17,7 @@ afterEach(() => started.close())
 const encode = (bytes: string | Uint8Array): string => toBase64(typeof bytes === 'string' ? fromText(bytes) : bytes)
 const put = (key: string | Uint8Array, value: string | Uint8Array, more = {}) =>
   gateway.call('v3/kv/put', { key: encode(key), value: encode(value), ...more })
-const addJob = (namespace: string, queue: string) =>
-  put(new Layout(queue, prefixOf(namespace)).key('job/1') as string | Uint8Array, '{"addedMs":1}')
+const addJob = (namespace: string, queue: string) => put(new Layout(queue, prefixOf(namespace)).key('job/1'), '{"addedMs":1}')
 const previewsOf = (...keys: string[]) => readPreviews(gateway, keys.map(fromText))
 
 describe("an application's data", () => {
