@@ -1,4 +1,7 @@
-/** The jobs screen: queues, schedules and the selected queue's jobs. The URL fragment is `#jobs/NAMESPACE?key=QUEUE`. Without a namespace, it lists the queues of all. */
+/**
+ * The jobs screen: queues, schedules and the selected queue's jobs. The URL fragment is `#jobs/NAMESPACE?key=QUEUE`.
+ * Without a namespace, it lists the queues of all.
+ */
 import type { JobInfo } from '@balsa/kv'
 import { CRON_PREFIX, Layout, QueueManager, type QueueSummary } from '@balsa/kv/internal'
 import { addressOf } from '../address.js'

@@ -1,7 +1,7 @@
 /**
  * `/console/namespaces`: the namespaces that have queues. A namespace is any prefix and is recorded nowhere, so the keys must be searched.
  *
- * The search has a fixed budget, and reports whether that sufficed. It reads a page of keys, and splits the rest of the range at the folders
+ * The search has a fixed budget, and says whether that sufficed. It reads a page of keys, and splits the rest of the range at the folders
  * of the page's last key: behind each folder, and where its queues would begin. Those parts go first, so a folder of a million sessions
  * delays the others by one page.
  */

@@ -1,4 +1,4 @@
-/** `/console/previews`: the start of each listed value, and its time left. etcd's API could only send whole values, and one TTL per call. */
+/** `/console/previews`: the start of each listed value, and its time left. etcd's API sends only whole values, and one TTL per call. */
 import { type KeyEntry, PLAIN_RANGE } from '@balsa/kv'
 import type { Caller, Endpoint, UnaryEndpoint } from '../etcd/endpoint.js'
 import { etcdError } from '../etcd/errors.js'
