@@ -36,10 +36,17 @@ const txn = (operation: TxnOperation | null, compare?: string): Txn => ({
 })
 const put = (key: string, more: Partial<TxnOperation & { type: 'put' }> = {}): TxnOperation => ({ type: 'put', key: bytes(key), value: NONE, lease: 0n, previous: false, ...more }) // biome-ignore format: one line
 const stamped = { stamp: null } as const
+const series = (...keys: string[]): Command => ({
+  type: 'putSeries',
+  stamp: { session: 1, sequence: 1, firstUnanswered: 1, isOrdered: true },
+  puts: keys.map((key) => ({ key: bytes(key), value: NONE, ttlMs: 1000 })),
+})
 
 const COMMANDS: readonly (readonly [string, Command, boolean])[] = [
   ['put b', { type: 'put', ...stamped, key: bytes('b'), value: NONE }, true],
   ['put a/1, which may only be read', { type: 'put', ...stamped, key: bytes('a/1'), value: NONE }, false],
+  ['put b and c in a series', series('b', 'c'), true],
+  ['put b and a/1 in a series', series('b', 'a/1'), false],
   ['append to b', { type: 'append', ...stamped, key: bytes('b'), value: NONE }, true],
   ['delete d', { type: 'delete', ...stamped, key: bytes('d') }, false],
   ['compare b, which may not be read', { type: 'compareAndPut', ...stamped, key: bytes('b'), value: NONE, expected: { modRevision: 1, value: null } }, false],

@@ -174,6 +174,8 @@ function mayChange(rights: Rights, command: Command, mayEnd: MayEnd): boolean {
     case 'append':
     case 'delete':
       return covers(rights.write, ofKey(command.key))
+    case 'putSeries':
+      return command.puts.every(({ key }) => covers(rights.write, ofKey(key)))
     case 'compareAndPut':
     case 'increment':
       return covers(rights.write, ofKey(command.key)) && covers(rights.read, ofKey(command.key))

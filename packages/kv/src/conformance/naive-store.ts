@@ -1,4 +1,4 @@
-import { type Command, isWrite, type KeyWriteCommand, refusalOf, type WriteCommand } from '../model/command.js'
+import { type Command, isWrite, putsOf, type KeyWriteCommand, refusalOf, type WriteCommand } from '../model/command.js'
 import { LEASE_GRACE_MS, MAX_VALUE_BYTES } from '../model/limits.js'
 import type { Compare, Txn, TxnOperation } from '../model/txn.js'
 import type { KeyRange, RangeRequest } from '../model/key-range.js'
@@ -78,6 +78,10 @@ export class NaiveStore {
     if (command.type === 'advance' || command.type === 'space' || command.type === 'alarm' || command.type === 'auth')
       return { type: 'advanced' }
     if (command.type === 'epoch' || command.type === 'clock') return { type: 'advanced' }
+    if (command.type === 'putSeries') {
+      const results = putsOf(command).map((put) => this.#writeOnce(put, index))
+      return { type: 'series', revision: this.revision, results }
+    }
     if (!isWrite(command)) {
       const session = this.#touch(command.session)
       if (session === null) return refused('SESSION_EXPIRED')
@@ -85,6 +89,10 @@ export class NaiveStore {
       this.sessions = this.sessions.filter((each) => each !== session)
       return { type: 'sessionClosed' }
     }
+    return this.#writeOnce(command, index)
+  }
+
+  #writeOnce(command: WriteCommand, index: number): CommandResult {
     if (command.stamp === null) return this.#write(command, index)
     const session = this.#touch(command.stamp.session)
     if (session === null) return refused('SESSION_EXPIRED')
@@ -138,7 +146,7 @@ export class NaiveStore {
         step.type === 'txn' ? partsOf(step.txn) : step.type === 'range' ? step.request : step,
       ),
     ]
-    const parts = command.type === 'txn' ? partsOf(command.txn) : [command]
+    const parts = command.type === 'txn' ? partsOf(command.txn) : command.type === 'putSeries' ? command.puts : [command]
     const ofKeys = parts.map((part) => ('key' in part ? this.records[part.key.join()]?.lease : 0n) ?? 0n)
     return [...parts.map((part) => ('lease' in part ? part.lease : 0n) ?? 0n), ...ofKeys.filter(isKeyLease)]
   }

@@ -1,7 +1,7 @@
 import { hasRule } from '@balsa/raft/internal'
 import type { Guard } from '../auth/guard.js'
 import { keyToString } from '../backend/byte-string.js'
-import { type Command, refusalOf, requiredVersion, type WriteCommand, type WriteStamp } from '../model/command.js'
+import { type Command, putsOf, refusalOf, requiredVersion, type WriteCommand, type WriteStamp } from '../model/command.js'
 import { MAX_KEPT_RESPONSE_BYTES } from '../model/limits.js'
 import type { StoreWrites } from '../mvcc/mvcc-store.js'
 import { type CommandResult, keptResult, type RefusalCode } from '../model/result.js'
@@ -44,6 +44,10 @@ export class CommandExecutor {
       case 'space':
       case 'alarm':
         return writes.execute(command, index, this.#sessions.timeMs)
+      case 'putSeries': {
+        const results = putsOf(command).map((put) => this.#write(writes, put, index))
+        return { type: 'series', revision: writes.revision, results }
+      }
       default:
         return this.#write(writes, command, index)
     }

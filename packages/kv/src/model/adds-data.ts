@@ -2,7 +2,7 @@ import type { Command } from './command.js'
 import type { Txn } from './txn.js'
 
 /** The commands that a full store refuses with NO_SPACE. A transaction is refused only if it puts or appends. */
-export const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant', 'acquire'])
+export const ADDING: ReadonlySet<string> = new Set(['put', 'putSeries', 'append', 'compareAndPut', 'increment', 'leaseGrant', 'acquire'])
 
 const hasPut = ({ success, failure }: Txn): boolean =>
   [...success, ...failure].some((operation) => (operation.type === 'txn' ? hasPut(operation.txn) : ADDING.has(operation.type)))

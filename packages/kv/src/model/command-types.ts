@@ -57,6 +57,17 @@ export interface PutCommand extends Write {
   readonly ttlMs?: number
 }
 
+/**
+ * Several writes of one session in one log entry. Each is a put with a TTL, and has the effect, the revision and the result that it would
+ * have in an entry of its own. So it can be retried alone.
+ */
+export interface PutSeriesCommand {
+  readonly type: 'putSeries'
+  /** The stamp of the first put, which is ordered. Each further put has the next sequence number. */
+  readonly stamp: WriteStamp
+  readonly puts: readonly { readonly key: Uint8Array; readonly value: Uint8Array; readonly ttlMs: number }[]
+}
+
 export interface DeleteCommand extends Write {
   readonly type: 'delete'
 }
@@ -175,6 +186,7 @@ export type Command = (
   | OpenSessionCommand
   | SessionCommand
   | WriteCommand
+  | PutSeriesCommand
   | AdvanceCommand
   | SpaceCommand
   | AlarmCommand

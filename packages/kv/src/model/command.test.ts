@@ -41,6 +41,11 @@ const plain: fc.Arbitrary<Command> = fc.oneof(
     stamp: fc.tuple(stamp, natural).map(([plain, number]) => plain && { ...plain, isOrdered: true, dependsOn: number % plain.sequence }),
     txn: fc.constant({ compares: [], success: [], failure: [] }),
   }),
+  fc.record({
+    type: fc.constant('putSeries' as const),
+    stamp: fc.constant({ session: 7, sequence: 3, firstUnanswered: 2, isOrdered: true }),
+    puts: fc.array(fc.record({ key: bytes, value: bytes, ttlMs: natural }), { minLength: 1, maxLength: 32 }),
+  }),
   fc.constant({ type: 'advance' as const }),
   fc.record({
     type: fc.constant('auth' as const),

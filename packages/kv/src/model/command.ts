@@ -24,6 +24,7 @@
  *     clock         (11) varint term | varint wallMs
  *     windowIncrement (14) stamp | with a session: u8 ordered | bytes key | signed by | varint ttlMs: an increment in a window
  *     dependentTxn  (15) stamp | varint dependsOn | transaction: an ordered transaction that needs the success of an earlier one
+ *     putSeries     (15) stamp | varint count | for each: bytes key | bytes value | varint ttlMs: ordered puts with a TTL
  *     as            string user | u8 kind | body: wraps any command with its user ('' for the members themselves)
  *     stamp         varint session (0 = none) | with a session: varint sequence | varint firstUnanswered
  *
@@ -34,8 +35,8 @@
 import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { RULE_VERSIONS } from '@balsa/raft/internal'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
-import type { Command, Expected, KeyWriteCommand, WriteCommand, WriteStamp } from './command-types.js'
-import { CLIENT_NONCE_BYTES } from './limits.js'
+import type { Command, Expected, KeyWriteCommand, PutSeriesCommand, WriteCommand, WriteStamp } from './command-types.js'
+import { CLIENT_NONCE_BYTES, MAX_SERIES_PUTS } from './limits.js'
 import { readAlarm, writeAlarm } from './alarms.js'
 import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
 import { hasTtl, keyRefusal, type Refusal, sizeRefusal, ttlRefusal, txnRefusal, txnBytes } from './txn.js'
@@ -75,6 +76,7 @@ const Kind = {
   clock: 23,
   windowIncrement: 24,
   dependentTxn: 25,
+  putSeries: 26,
 } as const
 
 const NO_WRITES: ReadonlySet<Command['type']> = new Set([
@@ -89,11 +91,17 @@ const NO_WRITES: ReadonlySet<Command['type']> = new Set([
   'clock',
 ])
 
-export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES.has(command.type)
+/** Whether the command is a single write. */
+export const isWrite = (command: Command): command is WriteCommand => command.type !== 'putSeries' && !NO_WRITES.has(command.type)
+
+/** Returns the puts of a series, as the commands that they would be alone. */
+export const putsOf = ({ stamp, puts }: PutSeriesCommand): WriteCommand[] =>
+  puts.map(({ key, value, ttlMs }, at) => ({ type: 'put', stamp: { ...stamp, sequence: stamp.sequence + at }, key, value, ttlMs }))
 
 /** The lowest cluster version whose members can apply the command. */
 export function requiredVersion(command: Command): number {
   const { type } = command
+  if (type === 'putSeries') return RULE_VERSIONS.putSeries
   if (isDependent(command)) return RULE_VERSIONS.dependentTransactions
   if (isWindowIncrement(command)) return RULE_VERSIONS.windowCounters
   if ('stamp' in command && command.stamp?.isOrdered === true) return RULE_VERSIONS.orderedWrites
@@ -184,13 +192,16 @@ export function encodeCommand(command: Command): Uint8Array {
       writer.varint(command.term)
       writer.varint(command.wallMs)
       break
+    case 'putSeries':
+      encodeSeries(command)
+      break
     default:
       encodeWrite(command)
   }
   return taken()
 }
 
-function encodeStamp(command: WriteCommand): void {
+function encodeStamp(command: WriteCommand | PutSeriesCommand): void {
   const { stamp } = command
   writer.varint(stamp?.session ?? 0)
   if (stamp === null) return
@@ -198,6 +209,16 @@ function encodeStamp(command: WriteCommand): void {
   writer.varint(stamp.firstUnanswered)
   if (isWindowIncrement(command)) writer.boolean(stamp.isOrdered === true)
   if (isDependent(command)) writer.varint(stamp.dependsOn ?? 0)
+}
+
+function encodeSeries(command: PutSeriesCommand): void {
+  encodeStamp(command)
+  writer.varint(command.puts.length)
+  for (const { key, value, ttlMs } of command.puts) {
+    writer.bytes(key)
+    writer.bytes(value)
+    writer.varint(ttlMs)
+  }
 }
 
 function encodeWrite(command: WriteCommand): void {
@@ -355,11 +376,21 @@ function decodeVersion6(reader: ByteReader, kind: number): Command {
 }
 
 function decodeVersion7(reader: ByteReader, kind: number): Command {
+  if (kind === Kind.putSeries) return decodeSeries(reader)
   if (kind !== Kind.dependentTxn) throw unsupported(`command kind ${kind} in format ${formatOf(7)}`)
   const stamp = decodeStamp(reader) ?? reader.fail('session', 'a dependent transaction needs a session')
   const dependsOn = reader.varint('dependsOn')
   if (dependsOn >= stamp.sequence) reader.fail('dependsOn', `${dependsOn} is not below ${stamp.sequence}`)
   return { type: 'txn', stamp: { ...stamp, isOrdered: true, dependsOn }, txn: readTxn(reader) }
+}
+
+function decodeSeries(reader: ByteReader): Command {
+  const stamp = decodeStamp(reader) ?? reader.fail('session', 'a series of puts needs a session')
+  const length = reader.varint('count')
+  if (length === 0 || length > MAX_SERIES_PUTS) reader.fail('count', `${length} is not in 1..${MAX_SERIES_PUTS}`)
+  if (!Number.isSafeInteger(stamp.sequence + length)) reader.fail('sequence', 'too large')
+  const puts = Array.from({ length }, () => ({ key: reader.bytes('key'), value: reader.bytes('value'), ttlMs: reader.varint('ttlMs') }))
+  return { type: 'putSeries', stamp: { ...stamp, isOrdered: true }, puts }
 }
 
 function decodeSession(reader: ByteReader): number {
@@ -428,6 +459,7 @@ function keyWriteRefusal(command: KeyWriteCommand, clusterVersion: number): Refu
 /** The size of the command's keys and values. Its encoding is a few dozen bytes longer. */
 export function payloadBytes(command: Command): number {
   if (command.type === 'txn') return txnBytes(command.txn)
+  if (command.type === 'putSeries') return command.puts.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
   return 'key' in command ? command.key.length + ('value' in command ? command.value.length : 0) : 0
 }
 

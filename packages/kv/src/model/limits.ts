@@ -118,6 +118,9 @@ export const MAX_HISTORY_BYTES = 64 * 1024 * 1024
 /** A history above this size means that the gradual removal of compacted blocks has fallen behind. No command may then let it grow. */
 export const OVERRUN_HISTORY_BYTES: number = 1.25 * MAX_HISTORY_BYTES
 
+/** The most puts in one `putSeries` command. A member applies them without yielding, and admits them as it does a small write. */
+export const MAX_SERIES_PUTS = 32
+
 /** The most keys in one `gets` query. */
 export const MAX_BATCHED_GETS = 64
 

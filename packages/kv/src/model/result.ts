@@ -1,6 +1,6 @@
 /** The results of commands, and their encoding on the wire and in snapshots. */
 import { type ByteReader, ByteWriter, type ErrorCode, unreachable } from '@balsa/raft'
-import { ENTRY_HEAP_BYTES, MAX_KEPT_ANSWER_BYTES } from './limits.js'
+import { ENTRY_HEAP_BYTES, MAX_KEPT_ANSWER_BYTES, MAX_SERIES_PUTS } from './limits.js'
 import type { OperationOutcome } from './txn.js'
 import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from './txn-codec.js'
 import type { StateHash } from './state-hash.js'
@@ -71,6 +71,8 @@ export type CommandResult =
   | { readonly type: 'advanced' }
   /** Only an increment in a window has `remainingMs`. */
   | { readonly type: 'incremented'; readonly value: number; readonly metadata: KeyMetadata; readonly remainingMs?: number }
+  /** The result of each put of a series. */
+  | { readonly type: 'series'; readonly revision: number; readonly results: readonly CommandResult[] }
   | { readonly type: 'refused'; readonly code: RefusalCode }
 
 const Kind = {
@@ -89,6 +91,7 @@ const Kind = {
   advanced: 13,
   incremented: 14,
   incrementedInWindow: 15,
+  series: 16,
 } as const
 
 export function writeMetadata(writer: ByteWriter, metadata: KeyMetadata): void {
@@ -159,6 +162,11 @@ export function writeResult(writer: ByteWriter, result: CommandResult): void {
       writeMetadata(writer, result.metadata)
       if (result.remainingMs !== undefined) writer.varint(result.remainingMs)
       return
+    case 'series':
+      writer.varint(result.revision)
+      writer.varint(result.results.length)
+      for (const each of result.results) writeResult(writer, each)
+      return
     case 'advanced':
       return
     default:
@@ -166,8 +174,9 @@ export function writeResult(writer: ByteWriter, result: CommandResult): void {
   }
 }
 
-export function readResult(reader: ByteReader): CommandResult {
-  const kind = reader.u8('result kind')
+export const readResult = (reader: ByteReader): CommandResult => readResultOf(reader, reader.u8('result kind'))
+
+function readResultOf(reader: ByteReader, kind: number): CommandResult {
   switch (kind) {
     case Kind.sessionOpened:
       return { type: 'sessionOpened', session: reader.varint('session'), ttlMs: reader.varint('ttlMs') }
@@ -211,11 +220,23 @@ export function readResult(reader: ByteReader): CommandResult {
         metadata: readMetadata(reader),
         remainingMs: reader.varint('remainingMs'),
       }
+    case Kind.series:
+      return readSeriesResult(reader)
     case Kind.advanced:
       return { type: 'advanced' }
     default:
       return reader.fail('result kind', `${kind} is unknown`)
   }
+}
+
+function readSeriesResult(reader: ByteReader): CommandResult {
+  const [revision, length] = [reader.varint('revision'), reader.varint('count')]
+  if (length > MAX_SERIES_PUTS) reader.fail('count', `${length} is above ${MAX_SERIES_PUTS}`)
+  const results = Array.from({ length }, () => {
+    const kind = reader.u8('result kind')
+    return kind === Kind.series ? reader.fail('result kind', 'nested series') : readResultOf(reader, kind)
+  })
+  return { type: 'series', revision, results }
 }
 
 function readTxnResult(reader: ByteReader): CommandResult {
@@ -287,6 +308,7 @@ export function hashResult(hash: StateHash, result: CommandResult): void {
     case 'leaseRevoked':
     case 'leaseKept':
     case 'incremented':
+    case 'series':
     case 'advanced':
       return hash.bytes(encodedBytes(result))
     default:

@@ -56,10 +56,16 @@ const keysIn = ({ compares, success, failure }: Txn): Uint8Array[] => [
   }),
 ]
 
+function keysNamedBy(command: Command): Uint8Array[] {
+  if (command.type === 'putSeries') return command.puts.map(({ key }) => key)
+  return command.type === 'txn' ? keysIn(command.txn) : 'key' in command ? [command.key] : []
+}
+
 /** Returns the leases of the expiring keys that the command names, so that a write cannot revive or increment an expired key. */
 function keyLeasesNamedBy(tables: TableReader, command: Command): bigint[] {
-  const keys = command.type === 'txn' ? keysIn(command.txn) : 'key' in command ? [command.key] : []
-  return keys.map((key) => (keyRefusal(key) === null ? leaseOfKey(tables, keyToString(key)) : 0n)).filter(isKeyLease)
+  return keysNamedBy(command)
+    .map((key) => (keyRefusal(key) === null ? leaseOfKey(tables, keyToString(key)) : 0n))
+    .filter(isKeyLease)
 }
 
 const leasesIn = ({ success, failure }: Txn): bigint[] =>

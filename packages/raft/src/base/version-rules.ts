@@ -95,6 +95,8 @@ export const RULE_VERSIONS = {
   dependentTransactions: 7,
   /** A jump of the wall clock that an outage can explain counts as downtime, even if the clock had that offset before. */
   downtimeInDoubt: 7,
+  /** The command `putSeries`, with which messages share a log entry. */
+  putSeries: 7,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

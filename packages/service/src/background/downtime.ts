@@ -190,6 +190,7 @@ export class DowntimeCounter {
  * exits.
  */
 function setsTtl(command: Command | null): boolean {
+  if (command?.type === 'putSeries') return true
   if (command?.type === 'increment') return command.ttlMs > 0
   return (command?.type === 'put' || command?.type === 'txn') && hasRule(requiredVersion({ ...command, stamp: null }), 'keyExpiry')
 }
