@@ -16,6 +16,8 @@ export interface CallEnvironment {
   readonly defaultDeadlineMs: number
 }
 
+export type Sender = Pick<StoreBackend, 'attempt'>
+
 export interface CallOwner {
   /**
    * Called when the call has settled, which frees its slot. If `unanswered`, it ended without a result, and the owner must not start a
@@ -113,11 +115,12 @@ export class Call extends PendingCall {
     return this.#lastError
   }
 
-  begin(request: StoreRequest): void {
+  /** `sender` makes the first attempt. Retries go to the backend. */
+  begin(request: StoreRequest, sender?: Sender): void {
     invariant(this.#state.name !== 'active', 'a call begins once in each session')
     if (this.#state.name !== 'queued') return
     this.begunMs = this.#environment.clock.now()
-    this.#try(request)
+    this.#try(request, sender)
   }
 
   /** Makes another attempt, optionally with a new encoding of the same request. */
@@ -150,13 +153,13 @@ export class Call extends PendingCall {
     else this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause }), 'the call was aborted before the response arrived')
   }
 
-  #try(request: StoreRequest): void {
-    const { backend, attemptTimeoutMs } = this.#environment
+  #try(request: StoreRequest, sender: Sender = this.#environment.backend): void {
+    const { attemptTimeoutMs } = this.#environment
     this.#state = { name: 'active', request }
     const id = this.#nextAttempt++
     this.#attempts.set(id, null)
     this.#undecided += 1
-    const attempt = backend.attempt(request, {
+    const attempt = sender.attempt(request, {
       onAnswer: (answer) => this.#answered(id, answer),
       onError: (error, retryAfterMs) => this.#failed(id, error, retryAfterMs),
     })

@@ -6,7 +6,11 @@ import type { CallOptions } from '../store-types.js'
 import type { CallName } from './call-options.js'
 
 /** A write command before it is given its session and sequence number. */
-export type Draft = WriteCommand & { readonly stamp: null }
+export type Draft = WriteCommand & {
+  readonly stamp: null
+  /** For a put with a TTL: it may be sent in a series (put-series.ts). */
+  readonly sharesEntry?: boolean
+}
 
 /** Sends raw commands, for calls that need one command on a current cluster but several requests on an older cluster or etcd. */
 export interface Commands {

@@ -23,6 +23,7 @@ import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft } from './commands.js'
+import { PutSeries } from './put-series.js'
 import type { SessionKeeper } from './session-keeper.js'
 
 const RETRIES_PER_RESULT = 2
@@ -63,6 +64,7 @@ export class WriteQueue {
   readonly #environment: CallEnvironment
   readonly #keeper: Keeper
   readonly #window: WriteWindow
+  readonly #series: PutSeries
   readonly #waiting: Line<Call, Write>
   /** Whether `#waiting` is out of order, because a write with a lower number was appended. */
   #needsSorting = false
@@ -81,6 +83,7 @@ export class WriteQueue {
     this.#environment = environment
     this.#keeper = keeper
     this.#window = new WriteWindow(environment.clock, maxInFlight)
+    this.#series = new PutSeries(environment)
     this.#waiting = new Line(environment.clock)
   }
 
@@ -172,7 +175,9 @@ export class WriteQueue {
       this.#setStage(write, 'sent')
       const sequence = session.nextSequence()
       call.stamp = { session, sequence, sentMs, responsesBefore: this.#window.responses }
-      call.begin(this.#request(call, write, session, sequence))
+      // The stamp of a series can express nothing but the order.
+      const sender = this.#series.senderFor(write.draft, this.#batch.state === 'ordered' && call.link === null ? call.stamp : null)
+      call.begin(this.#request(call, write, session, sequence), sender)
     }
   }
 

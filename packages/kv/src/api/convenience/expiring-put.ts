@@ -5,6 +5,7 @@ import type { CommandResult } from '../../model/result.js'
 import { type Txn, txnRefusal } from '../../model/txn.js'
 import { checkCall } from '../calls/call-options.js'
 import { type Draft, isUnavailable } from '../calls/commands.js'
+import { SHARES_ENTRY } from '../calls/put-series.js'
 import { putResult } from '../calls/results.js'
 import { invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
 import { guardedPut, guardedResult, guardedTxn, isPlainPut, putOperation, toTransactionResult } from '../calls/transactions.js'
@@ -25,7 +26,9 @@ export async function expiringPut(
   if (options.lease !== undefined || options.keepLease === true) throw invalid('put: ttlMs cannot be combined with lease or keepLease')
   const [key, value] = [toKey(givenKey), toBytes(givenValue, 'value')]
   const txn = (): Txn => guardedTxn(key, options, { ...putOperation(key, value, options), ttlMs })
-  const plain = isPlainPut(options) ? ({ type: 'put', stamp: null, key, value, ttlMs } as const) : undefined
+  const plain = isPlainPut(options)
+    ? ({ type: 'put', stamp: null, key, value, ttlMs, sharesEntry: SHARES_ENTRY in options } as const)
+    : undefined
   const written = await write(environment, 'put', options, txn, plain)
   if (written.type !== 'txn') return { result: putResult(written), lease: 0n }
   const guarded = guardedResult(written, options, true)

@@ -1,21 +1,23 @@
 /**
  * Publish and subscribe. A message is a put of the channel's key, and a subscription is a watch of its puts, so the history holds the
  * messages that a subscriber has not read yet. The key has a short TTL, so that an unused channel leaves nothing behind.
+ * Messages that are sent together share a log entry (api/calls/put-series.ts). Subscribers cannot tell, whatever their release.
  */
 import { BalsaError } from '@balsa/raft'
 import { stringify } from '../../model/json.js'
-import { checkCall } from '../calls/call-options.js'
-import { invalid, toKey } from '../calls/selection.js'
-import { unexpectedResponse } from '../calls/transactions.js'
-import type { WatchEvent } from '../store-types.js'
-import { hasCode } from './budget.js'
-import { CHANNEL_PREFIX } from './internal-keys.js'
-import { checkReadable } from './json-store.js'
-import { mapWatch, toWatch } from './map-iterable.js'
-import type { Channel, Namespace } from './types.js'
+import { checkCall } from '../../api/calls/call-options.js'
+import { SHARES_ENTRY } from '../../api/calls/put-series.js'
+import { invalid, toKey } from '../../api/calls/selection.js'
+import { unexpectedResponse } from '../../api/calls/transactions.js'
+import type { PutOptions, WatchEvent } from '../../api/store-types.js'
+import { hasCode } from '../../api/convenience/budget.js'
+import { CHANNEL_PREFIX } from '../../api/convenience/internal-keys.js'
+import { checkReadable } from '../../api/convenience/json-store.js'
+import { mapWatch, toWatch } from '../../api/convenience/map-iterable.js'
+import type { Channel, Namespace } from '../../api/convenience/types.js'
 
-/** The shortest TTL that every cluster version and etcd grant. */
-const KEY_TTL_MS = 1000
+/** The options of the put that publishes a message. The TTL is the shortest that every cluster version and etcd grant. */
+export const AS_MESSAGE: PutOptions = Object.assign({ ttlMs: 1000 }, { [SHARES_ENTRY]: true })
 
 export function channelOf<T>(store: Namespace, name: string, parser?: (value: unknown) => T): Channel<T> {
   if (typeof name !== 'string' || name === '') throw invalid('channel: the name must be a string that is not empty')
@@ -38,7 +40,7 @@ export function channelOf<T>(store: Namespace, name: string, parser?: (value: un
       const text = stringify(message)
       // As in a JSON view, do not wait for an asynchronous parser, so that messages keep their order.
       checkReadable(name, text, parser)?.catch(() => undefined)
-      await store.put(key, text, { ...options, ttlMs: KEY_TTL_MS })
+      await store.put(key, text, { ...options, ...AS_MESSAGE })
     },
     async subscribe(options = {}) {
       checkCall('subscribe', options)

@@ -1,0 +1,128 @@
+/** Messages that are published together share log entries, and otherwise behave as puts of their own. */
+import { LocalBackend, MAX_CLUSTER_VERSION, type Store, type WatchEvent } from '@balsa/kv'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { ServiceCluster } from './service-cluster.test-support.js'
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at)
+const outcomeOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => 'ok',
+    (error: { code: string }) => error.code,
+  )
+
+async function setUp(kind: 'client' | 'member' = 'client', version = MAX_CLUSTER_VERSION) {
+  const cluster = await ServiceCluster.start([version, version, version])
+  const follower = cluster.withRole('follower')
+  const store: Store = kind === 'client' ? cluster.clientOf(follower) : cluster.storeOn(follower)
+  const events = await cluster.run(cluster.storeOn(follower).startWatch({ prefix: '' }, { only: 'puts' }))
+  await cluster.run(store.put('first', '').then(() => events.next()))
+  /** Returns the values of all puts so far, and checks that each has a revision of its own. */
+  const written = async (): Promise<string[]> => {
+    await cluster.run(store.put('last', 'last'))
+    const entries = []
+    while (entries.at(-1)?.text() !== 'last') {
+      const event = (await cluster.run(events.next())).value as WatchEvent
+      if (event.type === 'put') entries.push(event.entry)
+    }
+    expect(new Set(entries.map(({ modRevision }) => modRevision)).size).toBe(entries.length)
+    return entries.slice(0, -1).map((entry) => entry.text())
+  }
+  const entriesOf = async (work: () => Promise<unknown>): Promise<number> => {
+    const lastIndex = (): number => cluster.withRole('leader').replica.status().lastIndex
+    const before = lastIndex()
+    await cluster.run(work())
+    return lastIndex() - before
+  }
+  return { cluster, store, written, entriesOf, publish: (at: number, options = {}) => store.channel(`c${at % 3}`).publish(at, options) }
+}
+
+describe.each(['client', 'member'] as const)('the messages of a %s', (kind) => {
+  it('share log entries, whatever their channels', async () => {
+    const { written, entriesOf, publish } = await setUp(kind)
+    expect(await entriesOf(() => Promise.all(upTo(321).map((at) => publish(at))))).toBe(11)
+    expect(await written()).toEqual(upTo(321).map(String))
+  })
+
+  it.each([0, 4])('arrive once and in order if the leader stops %i ms after a burst', async (delayMs) => {
+    const { cluster, written, publish } = await setUp(kind)
+    const calls = upTo(100).map((at) => publish(at))
+    await cluster.clock.advanceAsync(delayMs)
+    calls.push(...upTo(100).map((at) => publish(100 + at)))
+    await cluster.stop(cluster.withRole('leader'))
+    await cluster.run(Promise.all(calls))
+    expect(await written()).toEqual(upTo(200).map(String))
+  })
+})
+
+describe('messages', () => {
+  it('that are published while one is in flight share the next entry', async () => {
+    const { cluster, written, entriesOf, publish } = await setUp()
+    const trickle = async () => {
+      const calls = []
+      for (const at of upTo(20)) {
+        calls.push(publish(at))
+        await new Promise<void>((resolve) => cluster.clock.defer(() => cluster.clock.defer(resolve)))
+      }
+      await Promise.all(calls)
+    }
+    expect(await entriesOf(trickle)).toBeLessThanOrEqual(3)
+    expect(await written()).toEqual(upTo(20).map(String))
+  })
+
+  it('keep their places among other writes, and before a read', async () => {
+    const { cluster, store, written, publish } = await setUp()
+    const calls = upTo(100).map((at) => (at % 10 === 5 ? store.put('k', String(at)) : publish(at)))
+    expect((await cluster.run(store.get('_channels/1/c0')))?.text()).toBe('99')
+    await cluster.run(Promise.all(calls))
+    expect(await written()).toEqual(upTo(100).map(String))
+  })
+
+  it('fail alone, for their size or their signal', async () => {
+    const { cluster, store, written, publish } = await setUp()
+    const aborting = new AbortController()
+    const large = () => store.channel('c').publish('x'.repeat(2_000_000))
+    const calls = [publish(0), publish(1), large(), publish(2), publish(3, { signal: aborting.signal }), publish(4), publish(5)]
+    aborting.abort()
+    expect(await cluster.run(Promise.all(calls.map(outcomeOf)))).toEqual(['ok', 'ok', 'TOO_LARGE', 'ok', 'ABORTED', 'ok', 'ok'])
+    expect(await written()).toEqual(['0', '1', '2', '4', '5'])
+  })
+
+  it('have their own deadlines', async () => {
+    const { cluster, written, publish } = await setUp()
+    const calls = [publish(0), publish(1), publish(2, { deadlineMs: 0.5 }), publish(3)]
+    expect(await cluster.run(Promise.all(calls.map(outcomeOf)))).toEqual(['ok', 'ok', 'OUTCOME_UNKNOWN', 'ok'])
+    expect(await written()).toEqual(['0', '1', '2', '3'])
+  })
+})
+
+it('sends a lone message at once, also after a burst', async () => {
+  const { cluster, publish } = await setUp('member')
+  await cluster.run(Promise.all(upTo(50).map((at) => publish(at))))
+  const attempt = vi.spyOn(LocalBackend.prototype, 'attempt')
+  onTestFinished(() => attempt.mockRestore())
+  const publishing = publish(50)
+  expect(attempt).toHaveBeenCalledOnce()
+  await cluster.run(publishing)
+})
+
+it('sends messages alone if together they exceed the limit of the members', async () => {
+  const cluster = new ServiceCluster()
+  cluster.serviceOptions = () => ({ maxRequestBytes: 100 })
+  const member = await cluster.open(1, [1], MAX_CLUSTER_VERSION)
+  await cluster.run(member.service.whenReady())
+  const channel = cluster.clientOf(member).channel('c')
+  await cluster.run(channel.publish(''))
+  const outcomes = [60, 60, 60, 200, 60].map((length) => outcomeOf(channel.publish('x'.repeat(length))))
+  expect(await cluster.run(Promise.all(outcomes))).toEqual(['ok', 'ok', 'ok', 'TOO_LARGE', 'ok'])
+})
+
+it('gives large messages entries of their own', async () => {
+  const { store, entriesOf } = await setUp()
+  expect(await entriesOf(() => Promise.all(upTo(8).map(() => store.channel('c').publish('x'.repeat(300_000)))))).toBe(8)
+})
+
+it('sends each message alone below cluster version 7', async () => {
+  const { written, entriesOf, publish } = await setUp('client', 6)
+  expect(await entriesOf(() => Promise.all(upTo(50).map((at) => publish(at))))).toBe(50)
+  expect(await written()).toEqual(upTo(50).map(String))
+})
