@@ -1,17 +1,20 @@
-/** Runs the Socket.IO adapter of 0.6.0 beside the current one, on one store. */
+/** Runs the Socket.IO adapter and the subscribers of 0.6.0 beside the current ones. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { testStore } from 'balsa'
+import { openStore, testStore } from 'balsa'
 import { createAdapter, createEmitter } from 'balsa/socket-io'
 import { Server } from 'socket.io'
 import { io as connectSocket } from 'socket.io-client'
+import { appDirectory } from '../process/apps.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { releasedBuild } from './released-build.mjs'
 
-const released = await import(new URL('socket-io.js', pathToFileURL(releasedBuild('0.6.0').index)).href)
+const releasedIndex = pathToFileURL(releasedBuild('0.6.0').index)
+const released = await import(new URL('socket-io.js', releasedIndex).href)
 
 /** Starts a server with two clients. Each socket has `dataBytes` of data. */
 async function serve(t, name, adapter, dataBytes) {
@@ -52,4 +55,56 @@ test('Socket.IO servers of 0.6.0 exchange broadcasts and requests with current o
   await current.io.close()
   current.io.emit('news', 'late')
   for (const { io } of [current, old]) assert.equal((await io.fetchSockets()).length, 2)
+})
+
+test('subscribers and servers of 0.6.0 miss no message that shares a log entry, also if they start during a burst', async (t) => {
+  const { directory, members } = await appDirectory(t)
+  const access = { members: { a: members.a }, secret: 's'.repeat(32), deadlineMs: 60_000 }
+  const store = await openStore({ ...access, dataDir: join(directory, 'a'), id: 'a' })
+  const oldStore = await (await import(releasedIndex.href)).connect(access)
+  const current = await serve(t, 'current', createAdapter(store), 1)
+  const servers = [current.io]
+  /** Returns what a new subscriber and a new server receive, and how many messages had been sent before they were ready. */
+  const listen = async () => {
+    const messages = await oldStore.channel('news').subscribe()
+    const { io, events } = await serve(t, 'old', released.createAdapter(oldStore), 1)
+    servers.push(io)
+    await io.of('/').adapter.serverCount()
+    const received = []
+    const reading = (async () => {
+      for await (const message of messages) received.push(message)
+    })()
+    return { lists: [received, events], readyAt: sent, reading }
+  }
+  let sent = 0
+  const sendSome = () => {
+    const numbers = Array.from({ length: 100 }, () => sent++)
+    for (const number of numbers) current.io.emit('news', number)
+    return Promise.all(numbers.map((number) => store.channel('news').publish(number)))
+  }
+  try {
+    const early = await listen()
+    const before = (await store.status()).appliedIndex
+    await sendSome()
+    let late = null
+    const starting = listen().then((listener) => (late = listener))
+    while (late === null) await Promise.race([sendSome(), starting])
+    for (let round = 0; round < 5; round++) await sendSome()
+    for (const { lists, readyAt } of [early, late]) {
+      for (const list of lists) {
+        await until(() => list.at(-1) === sent - 1, { what: 'the last message' })
+        assert.ok(list[0] <= readyAt)
+        assert.deepEqual(
+          list,
+          Array.from({ length: sent - list[0] }, (_, at) => list[0] + at),
+        )
+      }
+    }
+    const entries = (await store.status()).appliedIndex - before
+    assert.ok(entries <= 0.1 * 2 * sent, `${entries} entries for ${2 * sent} messages`)
+  } finally {
+    for (const io of servers) await io.close()
+    await oldStore.close()
+    await store.close()
+  }
 })

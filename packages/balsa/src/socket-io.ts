@@ -13,7 +13,9 @@ import type { SocketAdapter, SocketEmitter } from './adapters/socket-io/types.js
 export type { SocketAdapter, SocketEmitter }
 
 const DEFAULT_PREFIX = 'socket.io/'
-const DEFAULT_HEARTBEAT_TIMEOUT_MS = 4000
+const DEFAULT_HEARTBEAT_INTERVAL_MS = 1000
+/** A server whose event loop is blocked looks like a dead one. By default it may be blocked this long, and still gets to respond. */
+const TOLERATED_BLOCK_MS = 10_000
 const HEARTBEATS_PER_TIMEOUT = 4
 const MAX_TIMER_MS = 2 ** 31 - 1
 
@@ -27,11 +29,11 @@ export interface SocketEmitterOptions {
 export interface SocketAdapterOptions {
   /** The prefix of the adapter's keys. Servers that have the same prefix form one Socket.IO cluster. Default `socket.io/`. */
   readonly prefix?: string | undefined
-  /** The ms between a server's heartbeats. Default: a quarter of `heartbeatTimeout`. */
+  /** The ms between a server's heartbeats. Default 1,000, or a quarter of `heartbeatTimeout` if that is set. */
   readonly heartbeatInterval?: number | undefined
   /**
-   * After this many ms without a heartbeat from a server, `fetchSockets` and acknowledgements no longer wait for it. Default 4,000, or four
-   * times `heartbeatInterval` if that is more.
+   * After this many ms without a heartbeat from a server, `fetchSockets` and acknowledgements no longer wait for it. Default:
+   * `heartbeatInterval` plus 10,000.
    */
   readonly heartbeatTimeout?: number | undefined
   /**
@@ -82,8 +84,10 @@ export function createEmitter(store: Namespace | PromiseLike<Namespace>, options
 
 function timingsOf(options: SocketAdapterOptions): Timings {
   const {
-    heartbeatTimeout = Math.max(DEFAULT_HEARTBEAT_TIMEOUT_MS, HEARTBEATS_PER_TIMEOUT * (options.heartbeatInterval ?? 0)),
-    heartbeatInterval = heartbeatTimeout / HEARTBEATS_PER_TIMEOUT,
+    heartbeatInterval = options.heartbeatTimeout === undefined
+      ? DEFAULT_HEARTBEAT_INTERVAL_MS
+      : options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT,
+    heartbeatTimeout = heartbeatInterval + TOLERATED_BLOCK_MS,
     requestsTimeout,
   } = options
   if (!(heartbeatInterval >= 1 && heartbeatTimeout > heartbeatInterval && heartbeatTimeout <= MAX_TIMER_MS))

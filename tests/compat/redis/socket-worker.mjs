@@ -35,7 +35,7 @@ async function withBalsa() {
     put: async () => (await opening).put('other', 'value'),
     async lock() {
       const store = await opening
-      const held = await store.lock('lock')
+      const held = await store.lock('lock', { ttlMs: 5000 })
       return () => store.put('other', 'value', { fence: held.fence }).then(() => !held.signal.aborted)
     },
     async writes() {
@@ -57,10 +57,9 @@ function welcome(socket) {
   const { user, onLeave } = socket.handshake.auth
   socket.data.user = user
   socket.join(`user:${user}`)
-  if (onLeave === undefined) socket.join('observers')
   socket.on('disconnect', async () => {
     if (onLeave === 'ask' && (await socket.nsp.in(`user:${user}`).fetchSockets()).length > 0) return
-    if (onLeave !== undefined) socket.nsp.to('observers').emit('news', `${user} left`)
+    if (onLeave !== undefined) socket.nsp.emit('news', `${user} left`)
   })
 }
 io.on('connection', welcome).on('name', (reply) => reply(name))

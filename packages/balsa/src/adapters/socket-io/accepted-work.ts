@@ -2,46 +2,57 @@
 import { setImmediate } from 'node:timers/promises'
 import type { BeforeClose } from '../before-close.js'
 
-/** Enough for an election, or for a dead server's lease to end. */
+/** Enough for an election. */
 const PATIENCE_MS = 5000
+/** Time is counted in ticks. While the event loop is blocked no work can succeed, and only one tick passes. */
+const TICK_MS = 500
 
 export class AcceptedWork {
   readonly #beforeClose: BeforeClose
-  readonly #pending = new Set<Promise<unknown>>()
+  /** The work, with the ms that it may need besides PATIENCE_MS. */
+  readonly #pending = new Map<Promise<unknown>, number>()
   #finishing: Promise<void> | null = null
 
   constructor(beforeClose: BeforeClose) {
     this.#beforeClose = beforeClose
   }
 
-  add(work: Promise<unknown>): void {
+  /** `extraMs` is how long the work can wait although the store is healthy, as a request does for the lease of a dead server. */
+  add(work: Promise<unknown>, extraMs = 0): void {
     const remove = (): void => {
       this.#pending.delete(work)
       if (this.#pending.size === 0) this.#beforeClose.delete(this.finish)
     }
-    this.#pending.add(work)
+    this.#pending.set(work, extraMs)
     this.#beforeClose.add(this.finish)
     work.then(remove, remove)
   }
 
   /**
-   * Resolves when no work is pending, or when none of the work that is pending now has succeeded for PATIENCE_MS. Later work earns no
+   * Resolves when no work is pending, or when none of the work that is pending now has succeeded for too long. Later work earns no
    * time, so an application that keeps emitting cannot hold the store open.
    */
   readonly finish = (): Promise<void> =>
     (this.#finishing ??= new Promise((resolve) => {
       const end = (): void => {
-        clearTimeout(timer)
+        clearInterval(ticks)
         resolve()
       }
-      const timer = setTimeout(end, PATIENCE_MS)
-      for (const work of this.#pending) work.then(() => timer.refresh()).catch(() => undefined)
+      let [stalledMs, limitMs] = [0, PATIENCE_MS]
+      const ticks = setInterval(() => {
+        stalledMs += TICK_MS
+        if (stalledMs >= limitMs) end()
+      }, TICK_MS)
+      for (const [work, extraMs] of this.#pending) {
+        limitMs = Math.max(limitMs, PATIENCE_MS + extraMs)
+        work.then(() => (stalledMs = 0)).catch(() => undefined)
+      }
       void this.#idle().then(end)
     }))
 
   async #idle(): Promise<void> {
     while (this.#pending.size > 0) {
-      await Promise.allSettled(this.#pending)
+      await Promise.allSettled(this.#pending.keys())
       // A handler that has awaited `fetchSockets` emits next.
       await setImmediate()
     }

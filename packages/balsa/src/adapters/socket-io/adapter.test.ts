@@ -70,6 +70,16 @@ describe('broadcasts', () => {
     expect(bob.events).toEqual(Array.from({ length: 1000 }, (_, at) => ({ at })))
   })
 
+  it('share log entries', async () => {
+    const store = await openStore()
+    const { a, bob } = await twoServers(store)
+    const before = (await store.status()).appliedIndex
+    for (let at = 0; at < 500; at++) a.io.to(bob.id).emit('news', `\0${at}`)
+    await eventually(() => bob.events.length, 500)
+    expect(bob.events).toEqual(Array.from({ length: 500 }, (_, at) => `\0${at}`))
+    expect((await store.status()).appliedIndex - before).toBeLessThan(50)
+  })
+
   it('are reported as missed if the watch fails, and then arrive again', async () => {
     const store = await openStore()
     const [startWatch, failing] = [store.startWatch.bind(store), new AbortController()]
@@ -114,6 +124,17 @@ describe('requests', () => {
     expect(ended).not.toHaveBeenCalled()
     await store.advance(1000)
     expect(await Promise.all(requests)).toEqual([idsOf([ann, bob]), idsOf([ann, bob]), ['b']])
+  })
+
+  it('await a server that has sent no heartbeat for ten seconds, as when its event loop is blocked', async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const store = await openStore()
+    await twoServers(store)
+    const before = await revisionOf(store)
+    // The block can begin just before a heartbeat is due.
+    await store.advance(999 + 10_000)
+    expect(await revisionOf(store)).toBe(before)
   })
 
   it('do not wait for the clients of a server that leaves after it has counted them', async () => {
@@ -277,6 +298,24 @@ describe('a closing store', () => {
     )
     await setImmediate()
     expect([sent.length, errors]).toEqual([300, []])
+  })
+
+  it('lets a request outlast the lease of a server that has just crashed', async () => {
+    const store = await openStore()
+    const { io } = await socketServer(store, { heartbeatInterval: 1000 })
+    await io.fetchSockets()
+    await store.put('socket.io/instances/dead', 'true')
+    const found = io.fetchSockets()
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    await store.advance()
+    const closing = store.close()
+    await setImmediate()
+    vi.advanceTimersByTime(11_000)
+    await setImmediate()
+    await store.delete('socket.io/instances/dead')
+    expect(await found).toEqual([])
+    await closing
   })
 
   it('unregisters a server that was not closed', async () => {

@@ -61,7 +61,7 @@ function detailsOf({ id, handshake: { sessionStore: _, ...handshake }, rooms, da
 function respondInChunks(all: readonly unknown[], respond: Respond): void {
   let chunk = { sockets: [] as unknown[], bytes: 0 }
   for (const socket of all) {
-    const { bytes } = toJson(socket)
+    const bytes = Buffer.byteLength(toJson(socket))
     if (chunk.bytes > 0 && chunk.bytes + bytes > CHUNK_BYTES) {
       respond({ type: TYPE.sockets, data: { sockets: chunk.sockets, more: true } })
       chunk = { sockets: [], bytes: 0 }

@@ -8,7 +8,6 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import type { Adapter } from 'socket.io-adapter'
 import { SocketListing } from '../../legacy/socket-listing.js'
 import type { BeforeClose } from '../before-close.js'
-import { unpack } from '../binary-json.js'
 import type { AdapterStore } from '../promised-store.js'
 import { AcceptedWork } from './accepted-work.js'
 import { type Respond, runCommand } from './commands.js'
@@ -20,6 +19,8 @@ import {
   type Envelope,
   encodeCommand,
   encodeResponse,
+  fromJson,
+  isFrom,
   type SocketCommand,
   type SocketResponse,
   senderOf,
@@ -40,6 +41,8 @@ export interface Timings extends Heartbeats {
 
 export interface EncodedRequest extends EncodedMessage {
   readonly requestId: string
+  /** Whether it awaits the acknowledgements of clients, which may never come. */
+  readonly asksClients: boolean
 }
 
 export class SocketInstance {
@@ -93,12 +96,12 @@ export class SocketInstance {
 
   /** @throws INVALID if JSON cannot hold the command. */
   encode(nsp: string, command: SocketCommand): EncodedMessage {
-    return encodeCommand({ nsp, uid: ANONYMOUS, from: this.uid, ...command })
+    return encodeCommand({ from: this.uid, nsp, uid: ANONYMOUS, ...command })
   }
 
   encodeRequest(nsp: string, { type, data }: SocketCommand): EncodedRequest {
     const requestId = `${this.uid}-${++this.#lastRequest}`
-    return { ...this.encode(nsp, { type, data: { ...data, requestId } } as SocketCommand), requestId }
+    return { ...this.encode(nsp, { type, data: { ...data, requestId } } as SocketCommand), requestId, asksClients: type === TYPE.broadcast }
   }
 
   /** Reports a failure to the adapter, so the caller may ignore the result. */
@@ -122,7 +125,7 @@ export class SocketInstance {
     const fail = (error: unknown): void => request.fail(error)
     if (timeoutMs !== undefined) request.limit(timeoutMs)
     this.#requests.set(message.requestId, request)
-    this.#work.add(request.done)
+    this.#work.add(request.done, message.asksClients ? 0 : this.#timings.heartbeatTimeout)
     this.#join()
     // This server must see its own request, to learn which servers precede it.
     if (this.joining !== null) this.#outbox.pauseUntil(this.joining.catch(fail))
@@ -141,9 +144,14 @@ export class SocketInstance {
   #join(): void {
     if (this.#link !== null) return
     const listener: LinkListener = {
-      onCommand: (command, roster) => this.#receive(command, roster),
-      onResponse: (response) =>
-        this.#requests.get(response.data.requestId ?? '')?.receive(senderOf(response), unpack(response) as SocketResponse),
+      onCommand: (json, roster) => {
+        // Of its own commands, a server needs only the requests.
+        if (this.#requests.size > 0 || !isFrom(json, this.uid)) this.#receive(fromJson(json) as SocketCommand & Envelope, roster)
+      },
+      onResponse: (json) => {
+        const response = fromJson(json) as SocketResponse & Envelope
+        this.#requests.get(response.data.requestId ?? '')?.receive(senderOf(response), response)
+      },
       onDeparture: (uid) => {
         for (const request of this.#requests.values()) request.stopAwaiting(uid)
       },
@@ -189,12 +197,10 @@ export class SocketInstance {
     const adapter = this.#namespaces.get(command.nsp)
     const respond = this.#responderTo(command, adapter)
     if (adapter === undefined) return respond({ type: TYPE.noResult, data: {} })
-    runCommand(adapter, unpack(command) as SocketCommand, respond, this.#timings.requestsTimeout ?? ACK_TIMEOUT_MS).catch(
-      (error: unknown) => {
-        this.#report(error, [adapter])
-        respond(failureOf(error))
-      },
-    )
+    runCommand(adapter, command, respond, this.#timings.requestsTimeout ?? ACK_TIMEOUT_MS).catch((error: unknown) => {
+      this.#report(error, [adapter])
+      respond(failureOf(error))
+    })
   }
 
   /** The function never throws. If it cannot send a response, it sends the reason. */

@@ -8,7 +8,7 @@ import type { Watch, WatchEvent } from '@balsa/kv'
 import { CHANNEL_PREFIX } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import type { AdapterStore } from '../promised-store.js'
-import { ANONYMOUS, COMMANDS, type Envelope, INSTANCES, RESPONSES, type SocketCommand, type SocketResponse } from './messages.js'
+import { ANONYMOUS, COMMANDS, INSTANCES, RESPONSES } from './messages.js'
 import { Registration } from './registration.js'
 import { isRosterKey, Roster } from './roster.js'
 
@@ -19,10 +19,10 @@ export interface Heartbeats {
   readonly heartbeatTimeout: number
 }
 
-/** Messages arrive with their binary data still packed. */
+/** Messages arrive as JSON. */
 export interface LinkListener {
-  onCommand(command: SocketCommand & Envelope, roster: Roster): void
-  onResponse(response: SocketResponse & Envelope): void
+  onCommand(json: string, roster: Roster): void
+  onResponse(json: string): void
   onDeparture(uid: string): void
   /** `leaseForOldServers` may have changed. Also called at each heartbeat. */
   onListingDue(): void
@@ -124,9 +124,8 @@ export class ServerLink {
     try {
       if (event.type === 'delete') this.#deleted(key)
       else if (isRosterKey(key)) this.#arrived(key, event.entry.text())
-      else if (key.startsWith(CHANNEL_PREFIX + COMMANDS))
-        this.#listener.onCommand(event.entry.json<SocketCommand & Envelope>(), this.#roster)
-      else if (this.#isResponseKey(key)) this.#listener.onResponse(event.entry.json<SocketResponse & Envelope>())
+      else if (key.startsWith(CHANNEL_PREFIX + COMMANDS)) this.#listener.onCommand(event.entry.text(), this.#roster)
+      else if (this.#isResponseKey(key)) this.#listener.onResponse(event.entry.text())
     } catch (error) {
       this.#listener.onError(error)
     }

@@ -12,7 +12,7 @@
 import { BalsaError, messageOf } from '@balsa/raft'
 import type { BroadcastFlags, BroadcastOptions } from 'socket.io-adapter'
 import { keyOf } from '../adapter-store.js'
-import { pack } from '../binary-json.js'
+import { pack, unpack } from '../binary-json.js'
 
 export const INSTANCES = 'instances/'
 export const COMMANDS = 'all/'
@@ -68,18 +68,15 @@ export interface Envelope {
   readonly from?: string
 }
 
-/** A copy of a message, which later changes to the application's objects do not affect. */
 export interface EncodedMessage {
   readonly channel: string
-  readonly json: unknown
-  readonly bytes: number
+  readonly json: string
 }
 
 /** @throws INVALID if JSON cannot hold the value. */
-export function toJson(value: unknown): Omit<EncodedMessage, 'channel'> {
+export function toJson(value: unknown): string {
   try {
-    const json = pack(value)
-    return { json, bytes: Buffer.byteLength(JSON.stringify(json)) }
+    return JSON.stringify(pack(value))
   } catch (cause) {
     throw new BalsaError('INVALID', `cannot encode the Socket.IO message: ${messageOf(cause)}`, {
       cause,
@@ -88,14 +85,21 @@ export function toJson(value: unknown): Omit<EncodedMessage, 'channel'> {
   }
 }
 
+/** Only a string that starts with NUL is packed, so a message without one needs no copy. */
+export const fromJson = (json: string): unknown => (json.includes('\\u0000') ? unpack(JSON.parse(json)) : JSON.parse(json))
+
+/** Whether this server has encoded the command, which it can tell without parsing it. */
+export const isFrom = (json: string, uid: string): boolean => json.startsWith(`{"from":"${uid}"`)
+
+/** `from` must be the first property, if the message has it. */
 export const encodeCommand = (message: SocketCommand & Envelope): EncodedMessage => ({
   channel: COMMANDS + keyOf(message.nsp),
-  ...toJson(message),
+  json: toJson(message),
 })
 
 export function encodeResponse(request: Envelope, requestId: string, from: string, { type, data }: SocketResponse): EncodedMessage {
   const uid = 'more' in data && data.more ? ANONYMOUS : from
-  return { channel: RESPONSES + senderOf(request), ...toJson({ type, data: { ...data, requestId }, nsp: request.nsp, uid, from }) }
+  return { channel: RESPONSES + senderOf(request), json: toJson({ type, data: { ...data, requestId }, nsp: request.nsp, uid, from }) }
 }
 
 export const senderOf = ({ from, uid }: Envelope): string => from ?? uid

@@ -19,18 +19,34 @@ async function slowOutbox() {
       (error: BalsaError) => error.code,
     )
   const endNext = async (code?: BalsaError['code']) => {
+    await setImmediate()
     if (code === undefined) inFlight.shift()?.resolve()
     else inFlight.shift()?.reject(new BalsaError(code, 'failed'))
     await setImmediate()
   }
-  return { work, add, endNext }
+  return { work, add, endNext, inFlight }
 }
+
+function useFakeTimers(): void {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] })
+  onTestFinished(() => void vi.useRealTimers())
+}
+
+it('starts no deadline in the event-loop iteration that adds a write, however long that takes', async () => {
+  const { add, inFlight } = await slowOutbox()
+  void add()
+  for (let tick = 0; tick < 10; tick++) await new Promise((resolve) => process.nextTick(resolve))
+  expect(inFlight).toHaveLength(0)
+  await setImmediate()
+  expect(inFlight).toHaveLength(1)
+})
 
 it("drops only the writes that have waited through another's whole deadline", async () => {
   const { add, endNext } = await slowOutbox()
   const outcomes = [add(), add(), add(), add()]
   await endNext()
   await endNext('TOO_LARGE')
+  await setImmediate()
   outcomes.push(add())
   await endNext('OUTCOME_UNKNOWN')
   await endNext()
@@ -41,6 +57,7 @@ it('refuses writes while it is full', async () => {
   const { add, endNext } = await slowOutbox()
   const outcomes = [add(), add(256 * MIB), add()]
   await endNext()
+  await setImmediate()
   outcomes.push(add())
   await endNext()
   await endNext()
@@ -49,8 +66,7 @@ it('refuses writes while it is full', async () => {
 
 it('holds a closing store while earlier writes succeed, but not for an endless stream of later ones', async () => {
   const { work, add, endNext } = await slowOutbox()
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  onTestFinished(() => void vi.useRealTimers())
+  useFakeTimers()
   for (let at = 0; at < 3; at++) void add()
   let hasFinished = false
   void work.finish().then(() => (hasFinished = true))
@@ -62,4 +78,17 @@ it('holds a closing store while earlier writes succeed, but not for an endless s
     states.push(hasFinished)
   }
   expect(states).toEqual([false, false, false, false, true])
+})
+
+it('holds a closing store through a blocked event loop, after which each timer fires once', async () => {
+  const { work, add, endNext } = await slowOutbox()
+  useFakeTimers()
+  void add()
+  const finished = vi.fn()
+  const finishing = work.finish().then(finished)
+  vi.runOnlyPendingTimers()
+  await setImmediate()
+  expect(finished).not.toHaveBeenCalled()
+  await endNext()
+  await finishing
 })

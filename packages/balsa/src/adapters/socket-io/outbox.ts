@@ -1,7 +1,10 @@
 /**
  * Feeds messages to the store, a window at a time and in order. `io.emit` has no back-pressure, so a burst waits here, where it delays no
- * other call of the store and uses up no deadline.
+ * other call of the store and uses up no deadline. Writes start after the event-loop iteration that has added them, which can take
+ * seconds: n sockets that each tell all the others that they leave make n² frames. The store sends them in shared log entries.
  */
+import { setImmediate } from 'node:timers'
+import { AS_MESSAGE, CHANNEL_PREFIX } from '@balsa/kv/internal'
 import { BalsaError, Fifo } from '@balsa/raft'
 import type { AdapterStore } from '../promised-store.js'
 import type { AcceptedWork } from './accepted-work.js'
@@ -40,14 +43,16 @@ export class Outbox {
   #waitingBytes = 0
   #lastId = 0
   #pauses = 0
+  #isFillDue = false
 
   constructor(store: AdapterStore, work: AcceptedWork) {
     this.#store = store
     this.#work = work
   }
 
-  publish({ channel, json, bytes }: EncodedMessage, options: SendOptions = {}): Promise<void> {
-    return this.add(() => this.#store.channel(channel).publish(json), bytes, options)
+  publish({ channel, json }: EncodedMessage, options: SendOptions = {}): Promise<void> {
+    // This is `channel.publish`, for a message that is already JSON.
+    return this.add(() => this.#store.put(CHANNEL_PREFIX + channel, json, AS_MESSAGE), Buffer.byteLength(json), options)
   }
 
   /** Rejects with the error of the write, or with OVERLOADED if too many are waiting. */
@@ -57,7 +62,7 @@ export class Outbox {
     const written = new Promise<void>((resolve, reject) => line.push({ ...options, id: ++this.#lastId, bytes, write, resolve, reject }))
     this.#waitingBytes += bytes + OVERHEAD_BYTES
     this.#work.add(written)
-    this.#fillWindow()
+    this.#fillSoon()
     return written
   }
 
@@ -65,10 +70,19 @@ export class Outbox {
   pauseUntil(condition: Promise<unknown>): void {
     const resume = (): void => {
       this.#pauses -= 1
-      this.#fillWindow()
+      this.#fillSoon()
     }
     this.#pauses += 1
     condition.then(resume, resume)
+  }
+
+  #fillSoon(): void {
+    if (this.#isFillDue) return
+    this.#isFillDue = true
+    setImmediate(() => {
+      this.#isFillDue = false
+      this.#fillWindow()
+    })
   }
 
   #fillWindow(): void {
@@ -99,7 +113,7 @@ export class Outbox {
     }
     this.#inFlight.writes -= 1
     this.#inFlight.bytes -= next.bytes
-    this.#fillWindow()
+    if (this.#waitingBytes > 0) this.#fillSoon()
   }
 
   /** Fails the writes that have waited through another write's whole deadline, so that an outage builds no backlog of stale events. */
