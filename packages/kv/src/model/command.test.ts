@@ -58,6 +58,11 @@ const plain: fc.Arbitrary<Command> = fc.oneof(
     ttlMs: natural,
     isWindow: fc.constant(true),
   }),
+  fc.record({
+    type: fc.constant('putSeries' as const),
+    stamp: fc.constant({ session: 7, sequence: 3, firstUnanswered: 2, isOrdered: true }),
+    puts: fc.array(fc.record({ key: bytes, value: bytes, ttlMs: natural }), { minLength: 1, maxLength: 32 }),
+  }),
   fc.constant({ type: 'advance' as const }),
   fc.record({
     type: fc.constant('auth' as const),

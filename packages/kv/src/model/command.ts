@@ -24,6 +24,7 @@
  *     clock         (11) varint term | varint wallMs
  *     windowIncrement (14) stamp | with a session: u8 ordered | bytes key | signed by | varint ttlMs: an increment in a window
  *     dependent     (15) u8 flags (1 dependsOn, 2 follows) | [varint dependsOn] | [varint follows] | u8 kind | body: wraps an ordered write
+ *     putSeries     (15) stamp | varint count | for each: bytes key | bytes value | varint ttlMs: ordered puts with a TTL
  *     as            string user | u8 kind | body: wraps any command with its user ('' for the members themselves)
  *     stamp         varint session (0 = none) | with a session: varint sequence | varint firstUnanswered
  *
@@ -34,8 +35,8 @@
 import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { RULE_VERSIONS } from '@balsa/raft/internal'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
-import type { Command, Expected, KeyWriteCommand, WriteCommand, WriteStamp } from './command-types.js'
-import { CLIENT_NONCE_BYTES } from './limits.js'
+import type { Command, Expected, KeyWriteCommand, PutSeriesCommand, WriteCommand, WriteStamp } from './command-types.js'
+import { CLIENT_NONCE_BYTES, MAX_SERIES_PUTS } from './limits.js'
 import { readAlarm, writeAlarm } from './alarms.js'
 import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
 import { hasTtl, keyRefusal, type Refusal, sizeRefusal, ttlRefusal, txnRefusal, txnBytes } from './txn.js'
@@ -75,6 +76,7 @@ const Kind = {
   clock: 23,
   windowIncrement: 24,
   dependent: 25,
+  putSeries: 26,
 } as const
 
 const NO_WRITES: ReadonlySet<Command['type']> = new Set([
@@ -89,11 +91,17 @@ const NO_WRITES: ReadonlySet<Command['type']> = new Set([
   'clock',
 ])
 
-export const isWrite = (command: Command): command is WriteCommand => !NO_WRITES.has(command.type)
+/** Whether the command is a single write. */
+export const isWrite = (command: Command): command is WriteCommand => command.type !== 'putSeries' && !NO_WRITES.has(command.type)
+
+/** Returns the puts of a series, as the commands that they would be alone. */
+export const putsOf = ({ stamp, puts }: PutSeriesCommand): WriteCommand[] =>
+  puts.map(({ key, value, ttlMs }, at) => ({ type: 'put', stamp: { ...stamp, sequence: stamp.sequence + at }, key, value, ttlMs }))
 
 /** The lowest cluster version whose members can apply the command. */
 export function requiredVersion(command: Command): number {
   const { type } = command
+  if (type === 'putSeries') return RULE_VERSIONS.putSeries
   if (isDependent(command)) return RULE_VERSIONS.dependentWrites
   if (isWindowIncrement(command)) return RULE_VERSIONS.windowCounters
   if ('stamp' in command && command.stamp?.isOrdered === true) return RULE_VERSIONS.orderedWrites
@@ -187,6 +195,9 @@ export function encodeCommand(command: Command): Uint8Array {
       writer.varint(command.term)
       writer.varint(command.wallMs)
       break
+    case 'putSeries':
+      encodeSeries(command)
+      break
     default:
       encodeWrite(command)
   }
@@ -200,13 +211,23 @@ function encodeDependencies({ dependsOn, follows }: WriteStamp): void {
   if (follows !== undefined) writer.varint(follows)
 }
 
-function encodeStamp(command: WriteCommand): void {
+function encodeStamp(command: WriteCommand | PutSeriesCommand): void {
   const { stamp } = command
   writer.varint(stamp?.session ?? 0)
   if (stamp === null) return
   writer.varint(stamp.sequence)
   writer.varint(stamp.firstUnanswered)
   if (isWindowIncrement(command)) writer.boolean(stamp.isOrdered === true)
+}
+
+function encodeSeries(command: PutSeriesCommand): void {
+  encodeStamp(command)
+  writer.varint(command.puts.length)
+  for (const { key, value, ttlMs } of command.puts) {
+    writer.bytes(key)
+    writer.bytes(value)
+    writer.varint(ttlMs)
+  }
 }
 
 function encodeWrite(command: WriteCommand): void {
@@ -364,6 +385,7 @@ function decodeVersion6(reader: ByteReader, kind: number): Command {
 }
 
 function decodeVersion7(reader: ByteReader, kind: number): Command {
+  if (kind === Kind.putSeries) return decodeSeries(reader)
   if (kind !== Kind.dependent) throw unsupported(`command kind ${kind} in format ${formatOf(7)}`)
   const flags = reader.u8('flags')
   if (flags === 0 || flags > (FLAG_DEPENDS_ON | FLAG_FOLLOWS)) reader.fail('flags', `${flags} is not in 1..3`)
@@ -378,6 +400,15 @@ function decodeVersion7(reader: ByteReader, kind: number): Command {
   for (const [field, number] of Object.entries(dependencies))
     if (number >= write.stamp.sequence) reader.fail(field, `${number} is not below ${write.stamp.sequence}`)
   return { ...write, stamp: { ...write.stamp, isOrdered: true, ...dependencies } }
+}
+
+function decodeSeries(reader: ByteReader): Command {
+  const stamp = decodeStamp(reader) ?? reader.fail('session', 'a series of puts needs a session')
+  const length = reader.varint('count')
+  if (length === 0 || length > MAX_SERIES_PUTS) reader.fail('count', `${length} is not in 1..${MAX_SERIES_PUTS}`)
+  if (!Number.isSafeInteger(stamp.sequence + length)) reader.fail('sequence', 'too large')
+  const puts = Array.from({ length }, () => ({ key: reader.bytes('key'), value: reader.bytes('value'), ttlMs: reader.varint('ttlMs') }))
+  return { type: 'putSeries', stamp: { ...stamp, isOrdered: true }, puts }
 }
 
 function decodeSession(reader: ByteReader): number {
@@ -446,6 +477,7 @@ function keyWriteRefusal(command: KeyWriteCommand, clusterVersion: number): Refu
 /** The size of the command's keys and values. Its encoding is a few dozen bytes longer. */
 export function payloadBytes(command: Command): number {
   if (command.type === 'txn') return txnBytes(command.txn)
+  if (command.type === 'putSeries') return command.puts.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
   return 'key' in command ? command.key.length + ('value' in command ? command.value.length : 0) : 0
 }
 
