@@ -1,7 +1,8 @@
+import { createRequire } from 'node:module'
 import type { Namespace, WithTtl } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
 import { FailureWarnings } from './adapters/failure-warnings.js'
-import { COUNTER_OPTIONS, type CounterName, HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
+import { COUNTER_OPTIONS, checkBlockSize, type CounterName, HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
 
 export type { RateLimitStoreOptions } from './adapters/hit-counters.js'
 
@@ -35,8 +36,27 @@ function explainOldVersion(): undefined {
   throw new BalsaError('INVALID', 'ExpressRateLimitStore needs express-rate-limit 6 or later', { hint: 'Upgrade express-rate-limit.' })
 }
 
+let isVersionChecked = false
+
+/** Version 1 never reads its `store` option, so only its presence shows the fault. The application may use another copy, hence no error. */
+function warnOfVersion1(): void {
+  if (isVersionChecked) return
+  isVersionChecked = true
+  try {
+    const load = createRequire(typeof __filename === 'string' ? __filename : import.meta.url)
+    const { version } = load('express-rate-limit/package.json') as { readonly version: string }
+    if (Number.parseInt(version, 10) > 1) return
+    process.emitWarning(
+      `ExpressRateLimitStore needs express-rate-limit 6 or later. Version ${version} ignores its store, and counts in each process alone.`,
+      'BalsaWarning',
+    )
+  } catch {
+    // The library is bundled, or is a later version that does not export its manifest.
+  }
+}
+
 /**
- * A store for express-rate-limit. Give each limiter its own, with its own `prefix`. A request costs one write.
+ * A store for express-rate-limit. Give each limiter its own, with its own `prefix`. A request costs at most one write.
  * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
  */
 export class ExpressRateLimitStore {
@@ -44,6 +64,7 @@ export class ExpressRateLimitStore {
   readonly prefix: string
   readonly #counters: HitCounters
   readonly #resetsExpiry: boolean
+  readonly #blockSize: number
   readonly #warnings = new FailureWarnings('ExpressRateLimitStore: a refund or a reset')
   #windowMs: number | null = null
 
@@ -61,7 +82,9 @@ export class ExpressRateLimitStore {
     checkOptions('ExpressRateLimitStore', options, { ...COUNTER_OPTIONS, resetExpiryOnChange: 'boolean' })
     this.#counters = new HitCounters('ExpressRateLimitStore', store, options)
     this.#resetsExpiry = options.resetExpiryOnChange ?? false
+    this.#blockSize = checkBlockSize('ExpressRateLimitStore', options.blockSize, this.#resetsExpiry ? 'resetExpiryOnChange' : null)
     this.prefix = this.#counters.prefix
+    warnOfVersion1()
   }
 
   /** Called by the limiter with its options. */
@@ -83,7 +106,8 @@ export class ExpressRateLimitStore {
   /** Counts a hit. A client's first hit starts its window. */
   async increment(key: string): Promise<ClientHits> {
     const windowMs = this.#windowMs ?? DEFAULT_WINDOW_MS
-    return hitsOf(await this.#counters.hit(this.#nameOf(key), windowMs, () => (this.#resetsExpiry ? windowMs : null)))
+    const extensionMs = (): number | null => (this.#resetsExpiry ? windowMs : null)
+    return hitsOf(await this.#counters.hit(this.#nameOf(key), { windowMs, blockSize: this.#blockSize, extensionMs }))
   }
 
   /** Gives a hit back, unless the window has ended. A failure gives a warning, because versions 6 and 7 would not handle a rejection. */

@@ -1,7 +1,8 @@
 import type { Namespace, WithTtl } from '@balsa/kv'
 import { checkOptions } from '@balsa/raft'
 import { type Callback, settle } from './adapters/adapter-store.js'
-import { COUNTER_OPTIONS, type CounterName, HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
+import { COUNTER_OPTIONS, checkBlockSize, type CounterName, HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
+import { Registration } from './adapters/limit-registration.js'
 
 export type { RateLimitStoreOptions } from './adapters/hit-counters.js'
 
@@ -29,6 +30,9 @@ export interface FastifyRateLimitStore {
 interface Limit {
   readonly timeWindow?: unknown
   readonly max?: unknown
+  readonly keyGenerator?: unknown
+  /** Not an option of the plugin, which passes on a route's unknown options but not its own. */
+  readonly blockSize?: unknown
   readonly continueExceeding?: boolean
   readonly exponentialBackoff?: boolean
   readonly routeInfo?: { readonly method?: string | readonly string[]; readonly url?: string }
@@ -49,37 +53,30 @@ function argumentsOf(limit: Limit, third: number, fourth = -1): { readonly windo
   return { windowMs, max: third === windowMs && fourth >= 0 ? fourth : third }
 }
 
-/** For each store, how often the plugin has been registered with each window and the default prefix. */
-const registrations = new WeakMap<object, Map<number | string, number>>()
-
-/** The plugin does not pass `nameSpace` to a store, so a second registration is the only sign that an application may rely on it. */
-function warnOfSharedCounts(store: object, window: number | string): void {
-  const counts = registrations.get(store) ?? new Map<number | string, number>()
-  registrations.set(store, counts.set(window, (counts.get(window) ?? 0) + 1))
-  if (counts.get(window) !== 2) return
-  process.emitWarning(
-    `fastifyRateLimitStore: two registrations with the same timeWindow (${window}) share their counts, whatever their nameSpace. ` +
-      'Give each store a prefix, or the same prefix if they should share.',
-    'BalsaWarning',
-  )
-}
+const extendingOptionOf = (limit: Limit): string | null =>
+  (['continueExceeding', 'exponentialBackoff'] as const).find((name) => limit[name]) ?? null
 
 class LimitStore implements FastifyRateLimitStore {
   readonly #counters: HitCounters
+  readonly #registration: Registration
   readonly #limit: Limit
   readonly #scope: string
+  readonly #blockSize: number
 
-  constructor(counters: HitCounters, limit: Limit) {
+  constructor(counters: HitCounters, registration: Registration, limit: Limit, blockSize: unknown) {
     this.#counters = counters
+    this.#registration = registration
     this.#limit = limit
     const { routeInfo } = limit
     this.#scope = routeInfo === undefined ? 'global ' : `${String(routeInfo.method ?? '*')} ${routeInfo.url ?? '*'} `
+    this.#blockSize = checkBlockSize('fastifyRateLimitStore', blockSize, extendingOptionOf(limit))
+    registration.add(this.#scope, lengthOf(limit), limit)
   }
 
   incr(key: string, callback: Callback<RateLimitWindow>, third: number, fourth?: number): void {
     const { windowMs, max } = argumentsOf(this.#limit, third, fourth)
-    const counting = this.#counters.hit(this.#nameOf(key), windowMs, (count) => this.#extensionMs(windowMs, count - max))
-    void settle(counting.then(windowOf), callback)
+    const extensionMs = (count: number): number | null => this.#extensionMs(windowMs, count - max)
+    void settle(this.#counters.hit(this.#nameOf(key), { windowMs, blockSize: this.#blockSize, extensionMs }).then(windowOf), callback)
   }
 
   read(key: string, callback: Callback<RateLimitWindow>): void {
@@ -90,8 +87,9 @@ class LimitStore implements FastifyRateLimitStore {
     void settle(this.#counters.refund(this.#nameOf(key), timeWindow).then(windowOf), callback)
   }
 
-  child(limit: object): FastifyRateLimitStore {
-    return new LimitStore(this.#counters, limit)
+  /** A route inherits no blocks: those that suit the plugin's limit would use up a small one, such as that of a login. */
+  child(limit: Limit): FastifyRateLimitStore {
+    return new LimitStore(this.#counters, this.#registration, limit, limit.blockSize)
   }
 
   #nameOf(client: string): CounterName {
@@ -106,7 +104,7 @@ class LimitStore implements FastifyRateLimitStore {
 }
 
 /**
- * Returns the `store` option for @fastify/rate-limit. A request costs one write, and a second one if it extends the window.
+ * Returns the `store` option for @fastify/rate-limit. A request costs at most one write, and a second one if it extends the window.
  * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
  */
 export function fastifyRateLimitStore(
@@ -116,11 +114,11 @@ export function fastifyRateLimitStore(
   limit: object,
 ) => FastifyRateLimitStore {
   checkOptions('fastifyRateLimitStore', options, COUNTER_OPTIONS)
+  checkBlockSize('fastifyRateLimitStore', options.blockSize)
   const counters = new HitCounters('fastifyRateLimitStore', store, options)
   return class extends LimitStore {
     constructor(limit: object) {
-      super(counters, limit)
-      if (options.prefix === undefined) warnOfSharedCounts(store, lengthOf(limit))
+      super(counters, new Registration(options.prefix === undefined ? store : null), limit, options.blockSize)
     }
   }
 }

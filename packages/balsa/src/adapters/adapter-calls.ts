@@ -3,9 +3,10 @@
  * runs alone. `store.close()` waits for the calls that have been accepted.
  */
 import type { CallOptions, Namespace } from '@balsa/kv'
-import { closeTasksOf } from '@balsa/kv/internal'
-import { BalsaError } from '@balsa/raft'
+import { type BeforeClose, beforeCloseOf } from './before-close.js'
+import { Deadline } from './deadline.js'
 import type { WhenOpen } from './promised-store.js'
+import { timingOf } from './store-timing.js'
 
 /** How long `store.close()` waits for an adapter: as long as it waits for its own calls. */
 const CLOSING_MS = 3000
@@ -22,31 +23,29 @@ export class AdapterCalls {
   readonly #accepted = new Set<Promise<unknown>>()
   readonly #waiting = new Set<() => void>()
   readonly #prepared = new Map<string, Prepared<unknown>>()
+  #beforeClose: BeforeClose | undefined
   #isHeld = false
 
-  /** `deadlineMs` includes the time that a call waits for its start. Without it, the store's deadline applies from the start. */
+  /** `deadlineMs` includes the time that a call waits for its start. Without it, the store's does, once the store is open. */
   constructor(whenOpen: WhenOpen, deadlineMs?: number) {
     this.#whenOpen = whenOpen
     this.#deadlineMs = deadlineMs
   }
 
   run<Result>(work: Work<Result>): Promise<Result> {
-    const deadlineMs = this.#deadlineMs
-    if (deadlineMs === undefined) return this.#inOrder((keys) => work(keys, {}))
+    if (this.#deadlineMs === undefined) return this.#inOrder(work)
+    const deadline = new Deadline(this.#deadlineMs)
     return new Promise((resolve, reject) => {
-      const endMs = performance.now() + deadlineMs
       let isLate = false
-      const timer = setTimeout(() => {
+      const stopTimer = deadline.watch(() => {
         isLate = true
-        reject(new BalsaError('DEADLINE', `the call did not reach the store within ${deadlineMs} ms`))
-      }, deadlineMs)
-      const start = async (keys: Namespace): Promise<void> => {
-        clearTimeout(timer)
-        if (!isLate) resolve(await work(keys, { deadlineMs: Math.max(1, Math.ceil(endMs - performance.now())) }))
+        reject(deadline.notSent())
+      })
+      const whenOpen = async (keys: Namespace): Promise<void> => {
+        stopTimer()
+        if (!isLate) resolve(this.#accept(keys, work, deadline))
       }
-      this.#inOrder(start)
-        .finally(() => clearTimeout(timer))
-        .catch(reject)
+      this.#whenOpen(whenOpen).finally(stopTimer).catch(reject)
     })
   }
 
@@ -72,21 +71,44 @@ export class AdapterCalls {
       return outcome.value
     }
     this.#prepared.set(name, prepared)
+    const fail = (reason: unknown): void => {
+      outcome = { status: 'rejected', reason }
+      this.#prepared.delete(name)
+    }
     const preparing = this.alone(async (keys) => {
-      outcome = (await Promise.allSettled([work(keys)]))[0]
-      if (outcome.status === 'rejected') this.#prepared.delete(name)
+      try {
+        outcome = { status: 'fulfilled', value: await work(keys) }
+      } catch (error) {
+        fail(error)
+      }
     })
-    // It rejects only if the store has failed to open, which the calls report themselves.
-    preparing.catch(() => undefined)
+    // It rejects only if the work has not started.
+    preparing.catch(fail)
     return prepared
   }
 
-  #inOrder<Result>(work: (keys: Namespace) => Promise<Result>): Promise<Result> {
-    return this.#whenOpen((keys) => {
-      const start = async (): Promise<Result> => work(keys)
-      const call = this.#isHeld ? new Promise<Result>((resolve) => void this.#waiting.add(() => resolve(start()))) : start()
-      this.#finishBeforeClose(keys, call)
-      return call
+  #inOrder<Result>(work: Work<Result>): Promise<Result> {
+    return this.#whenOpen((keys) => this.#accept(keys, work))
+  }
+
+  #accept<Result>(keys: Namespace, work: Work<Result>, deadline?: Deadline): Promise<Result> {
+    const start = async (options: CallOptions): Promise<Result> => work(keys, options)
+    const call = this.#isHeld ? this.#wait(start, deadline ?? new Deadline(timingOf(keys).deadlineMs)) : start(deadline?.options ?? {})
+    this.#finishBeforeClose(keys, call)
+    return call
+  }
+
+  #wait<Result>(start: (options: CallOptions) => Promise<Result>, deadline: Deadline): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const waiter = (): void => {
+        stopTimer()
+        resolve(start(deadline.options))
+      }
+      const stopTimer = deadline.watch(() => {
+        this.#waiting.delete(waiter)
+        reject(deadline.notSent())
+      })
+      this.#waiting.add(waiter)
     })
   }
 
@@ -101,12 +123,13 @@ export class AdapterCalls {
 
   /** The store refers to an adapter only while that has work, so an application may create adapters and drop them. */
   #finishBeforeClose(keys: Namespace, call: Promise<unknown>): void {
-    const tasks = closeTasksOf(keys)?.add(this.#drain)
+    const beforeClose = (this.#beforeClose ??= beforeCloseOf(keys))
     const end = (): void => {
       this.#accepted.delete(call)
-      if (this.#accepted.size === 0) tasks?.delete(this.#drain)
+      if (this.#accepted.size === 0) beforeClose.delete(this.#drain)
     }
     this.#accepted.add(call)
+    beforeClose.add(this.#drain)
     call.then(end, end)
   }
 

@@ -10,6 +10,7 @@ import { BalsaError } from '@balsa/raft'
 import { AdapterCalls } from './adapter-calls.js'
 import { digestOf, keyOf, toTtlMs, whenOpenIn } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'
+import { type Hit, SharedHits } from './shared-hits.js'
 
 /** Options of the rate limit stores. */
 export interface RateLimitStoreOptions {
@@ -17,9 +18,24 @@ export interface RateLimitStoreOptions {
   readonly prefix?: string | undefined
   /** How long a request waits for its count, in ms, also while the store is opening. Default: the store's `deadlineMs`, once it is open. */
   readonly deadlineMs?: number | undefined
+  /**
+   * How many of a client's hits one write counts in advance. The instance serves the others from memory, so a client can be refused up to
+   * `blockSize - 1` hits early for each other instance. Default 1, which keeps the counts exact.
+   */
+  readonly blockSize?: number | undefined
 }
 
-export const COUNTER_OPTIONS = { prefix: 'string', deadlineMs: 'number' } as const
+export const COUNTER_OPTIONS = { prefix: 'string', deadlineMs: 'number', blockSize: 'number' } as const
+
+/** Returns the size of a limit's blocks. `extending` names its option that makes hits extend the window, if it has one. */
+export function checkBlockSize(adapter: string, given: unknown = 1, extending: string | null = null): number {
+  if (typeof given !== 'number' || !Number.isInteger(given) || given < 1 || given >= 2 ** 31)
+    throw new BalsaError('INVALID', `${adapter}: blockSize must be a whole number of at least 1 and below 2^31, not ${String(given)}`)
+  if (given === 1 || extending === null) return given
+  throw new BalsaError('INVALID', `${adapter}: blockSize cannot be combined with ${extending}`, {
+    hint: 'A hit that extends its window needs a write and an exact count. Leave out one of the two options.',
+  })
+}
 
 /** Names one client's counter in one limit. */
 export interface CounterName {
@@ -59,6 +75,7 @@ const atLeastZero = (key: string): Transaction => ({
 export class HitCounters {
   readonly prefix: string
   readonly #calls: AdapterCalls
+  readonly #hits = new SharedHits()
 
   constructor(adapter: string, store: Namespace | PromiseLike<Namespace>, { prefix = 'rate-limit/', deadlineMs }: RateLimitStoreOptions) {
     if (deadlineMs !== undefined && !(deadlineMs >= 1 && deadlineMs < 2 ** 31))
@@ -67,22 +84,16 @@ export class HitCounters {
     this.#calls = new AdapterCalls(whenOpenIn(adapter, store, prefix), deadlineMs)
   }
 
-  /** Counts a hit. If `extension` returns a time for the new count, the window ends that many ms from now. */
-  hit(name: CounterName, windowMs: number, extension: (count: number) => number | null): Promise<WithTtl<number>> {
-    return this.#run(name, async (keys, key, options) => {
-      const counted = await keys.increment(key, 1, { ...options, windowMs: toTtlMs(windowMs) })
-      // The counter is below zero between the two writes of another instance's late refund.
-      const value = Math.max(1, counted.value)
-      const extendedMs = extension(value)
-      if (extendedMs === null) return { value, remainingMs: counted.remainingMs }
-      await keys.touch(key, toTtlMs(extendedMs), options)
-      return { value, remainingMs: toTtlMs(extendedMs) }
-    })
+  hit(name: CounterName, hit: Hit): Promise<WithTtl<number>> {
+    return this.#run(name, (keys, key, options) => this.#hits.count(keys, key, hit, options))
   }
 
   /** Returns null if the client has no window. */
   async read(name: CounterName): Promise<WithTtl<number> | null> {
-    const entry = await this.#run(name, (keys, key, options) => keys.getWithTtl(key, options))
+    const entry = await this.#run(name, (keys, key, options) => {
+      this.#hits.flush(key)
+      return keys.getWithTtl(key, options)
+    })
     if (entry === null) return null
     return { value: Math.max(0, Number(entry.text())), remainingMs: Number.isFinite(entry.remainingMs) ? entry.remainingMs : 0 }
   }
@@ -90,6 +101,9 @@ export class HitCounters {
   /** Gives a hit back, down to zero. It reads nothing first, so the client's next hit cannot overtake it, and it cannot conflict. */
   refund(name: CounterName, windowMs: number): Promise<WithTtl<number> | null> {
     return this.#run(name, async (keys, key, options) => {
+      const inBlock = this.#hits.refundToBlock(key)
+      if (inBlock !== null) return inBlock
+      this.#hits.flush(key)
       const [after, { results }] = await Promise.all([
         keys.increment(key, -1, { ...options, windowMs: toTtlMs(windowMs) }),
         keys.transaction(atLeastZero(key), options),
@@ -102,6 +116,7 @@ export class HitCounters {
   /** Ends the client's window, or all its windows if `name` has none. */
   async reset(name: CounterName): Promise<void> {
     await this.#run(name, (keys, key, options) => {
+      this.#hits.forget(key)
       const selections = name.window === null ? [key, { prefix: `${key} #` }] : [key]
       return keys.transaction({ success: selections.map((selection) => ({ type: 'delete', key: selection })) }, options)
     })
@@ -110,6 +125,7 @@ export class HitCounters {
   /** Keeps the records of first windows, on which running instances rely. */
   resetAll(): Promise<void> {
     return this.#calls.alone(async (keys) => {
+      this.#hits.forgetAll()
       await deleteRange(keys, '', FIRST_WINDOWS)
       await deleteRange(keys, AFTER_FIRST_WINDOWS, null)
     })

@@ -1,0 +1,146 @@
+/**
+ * Counts hits with few writes. A hit is written at once, unless a write of its counter is in flight. The hits that arrive meanwhile share
+ * the next write, and each gets its own count, in call order. A write can also count later hits in advance (hit-blocks.ts).
+ */
+import type { CallOptions, Namespace, WithTtl } from '@balsa/kv'
+import { toTtlMs } from './adapter-store.js'
+import { Deadline } from './deadline.js'
+import { HitBlocks } from './hit-blocks.js'
+import { timingOf } from './store-timing.js'
+
+export interface Hit {
+  /** The length of the window, if this hit starts it. */
+  readonly windowMs: number
+  /** Above 1 only for a limit that never extends its windows. */
+  readonly blockSize: number
+  /** If it returns a time for the hit's count, the window ends that many ms from now. */
+  extensionMs(count: number): number | null
+}
+
+interface PendingHit {
+  readonly hit: Hit
+  readonly deadline: Deadline
+  resolve(window: WithTtl<number>): void
+  reject(error: unknown): void
+}
+
+/** A counter that has writes in flight. */
+interface BusyCounter {
+  readonly keys: Namespace
+  readonly key: string
+  readonly waiting: Set<PendingHit>
+  writes: number
+  /** Whether hits were written behind a write that was still in flight. */
+  hasOverlap: boolean
+}
+
+/** Gives each hit its count and its time left, as if it had been written alone. Also returns the window's last extension. */
+function windowsOf(hits: readonly PendingHit[], before: number, remainingMs: number) {
+  let extendedMs: number | null = null
+  const windows = hits.map(({ hit }, at): WithTtl<number> => {
+    // The counter is below zero between the two writes of another instance's late refund.
+    const value = Math.max(1, before + at + 1)
+    const extensionMs = hit.extensionMs(value)
+    if (extensionMs !== null) extendedMs = toTtlMs(extensionMs)
+    return { value, remainingMs: extendedMs ?? remainingMs }
+  })
+  return { windows, extendedMs: extendedMs as number | null }
+}
+
+export class SharedHits {
+  readonly #busy = new Map<string, BusyCounter>()
+  readonly #blocks = new HitBlocks()
+
+  count(keys: Namespace, key: string, hit: Hit, options: CallOptions): Promise<WithTtl<number>> {
+    const deadline = new Deadline(options.deadlineMs ?? timingOf(keys).deadlineMs)
+    const busy = this.#busy.get(key)
+    if (busy !== undefined) return this.#wait(busy, hit, deadline)
+    const inBlock = this.#fromBlock(key, hit)
+    if (inBlock !== null) return Promise.resolve(inBlock)
+    const counter = { keys, key, waiting: new Set<PendingHit>(), writes: 0, hasOverlap: false }
+    this.#busy.set(key, counter)
+    return new Promise((resolve, reject) => void this.#write(counter, [{ hit, deadline, resolve, reject }]))
+  }
+
+  /** Sends the counter's waiting hits now, so that the store orders them before the next call. */
+  flush(key: string): void {
+    const counter = this.#busy.get(key)
+    if (counter !== undefined) this.#send(counter)
+  }
+
+  /** Gives a hit back without a write, if the client's block can take it. Returns null otherwise. */
+  refundToBlock(key: string): WithTtl<number> | null {
+    return this.#busy.has(key) ? null : this.#blocks.refund(key)
+  }
+
+  /** Like `flush`, before a reset: later hits get nothing from the writes so far. */
+  forget(key: string): void {
+    this.flush(key)
+    this.#busy.delete(key)
+    this.#blocks.delete(key)
+  }
+
+  forgetAll(): void {
+    for (const key of this.#busy.keys()) this.forget(key)
+    this.#blocks.clear()
+  }
+
+  #fromBlock(key: string, { blockSize }: Hit): WithTtl<number> | null {
+    return blockSize > 1 ? this.#blocks.take(key) : null
+  }
+
+  /** A shared write lasts until the deadline of its last hit, so each hit has a timer for its own. */
+  #wait({ waiting }: BusyCounter, hit: Hit, deadline: Deadline): Promise<WithTtl<number>> {
+    let stopTimer: (() => void) | undefined
+    const counted = new Promise<WithTtl<number>>((resolve, reject) => {
+      const pending = { hit, deadline, resolve, reject }
+      waiting.add(pending)
+      stopTimer = deadline.watch(() => reject(waiting.delete(pending) ? deadline.notSent() : deadline.noResponse()))
+    })
+    counted.then(stopTimer, stopTimer)
+    return counted
+  }
+
+  #send(counter: BusyCounter): void {
+    const { key, waiting } = counter
+    for (const pending of waiting) {
+      const inBlock = this.#fromBlock(key, pending.hit)
+      if (inBlock === null) break
+      waiting.delete(pending)
+      pending.resolve(inBlock)
+    }
+    const [first, ...others] = waiting
+    waiting.clear()
+    if (first !== undefined) void this.#write(counter, [first, ...others])
+  }
+
+  async #write(counter: BusyCounter, hits: readonly [PendingHit, ...PendingHit[]]): Promise<void> {
+    const { keys, key } = counter
+    const { windowMs, blockSize } = hits[0].hit
+    const { deadline } = hits.at(-1) ?? hits[0]
+    counter.hasOverlap = counter.writes++ > 0
+    this.#blocks.delete(key)
+    const takesBlock = blockSize > hits.length && !counter.hasOverlap && this.#blocks.hasRoom()
+    const by = takesBlock ? blockSize : hits.length
+    const clock = timingOf(keys)
+    const startMs = clock.now()
+    try {
+      const { value, remainingMs } = await keys.increment(key, by, { ...deadline.options, windowMs: toTtlMs(windowMs) })
+      const before = value - by
+      if (takesBlock && this.#busy.get(key) === counter) {
+        // The refund of a later write's hit, which may have been refused, must not free one of these lower counts.
+        const lowest = counter.hasOverlap ? value : Math.max(0, before)
+        const count = Math.max(0, before + hits.length)
+        // Another limit on this counter can replace a longer time left by the window's length.
+        this.#blocks.add(key, { count, highest: value, lowest, clock, endMs: startMs + Math.min(remainingMs, windowMs) })
+      }
+      const { windows, extendedMs } = windowsOf(hits, before, remainingMs)
+      if (extendedMs !== null) await keys.touch(key, extendedMs, deadline.options)
+      for (const [at, window] of windows.entries()) hits[at]?.resolve(window)
+    } catch (error) {
+      for (const { reject } of hits) reject(error)
+    }
+    if (--counter.writes === 0) this.#send(counter)
+    if (counter.writes === 0 && this.#busy.get(key) === counter) this.#busy.delete(key)
+  }
+}
