@@ -44,6 +44,11 @@ async function checkLimits(visit, minutesByPath) {
   assert.deepEqual(await minutesLeft('rate-limit/'), new Set(Object.values(minutesByPath)))
 }
 
+/** The path allows five requests, in blocks of four. The instances get the counts 1 to 4 and 5 to 8. */
+async function checkBlocks(visit, path) {
+  for (const status of [200, 200, 200, 429, 200, 429, 200, 429, 429, 429]) assert.equal((await visit(path)).status, status)
+}
+
 async function checkSessions(visit) {
   for (let round = 0; round < 20; round++) {
     await visit('/login')
@@ -75,20 +80,27 @@ const CHECKS = {
       await app.register(plugin, { max: 2, timeWindow: '10 minutes', store: limits })
       app.get('/global', sendOk)
       app.get('/own', { config: { rateLimit: { max: () => 2, timeWindow: '20 minutes', continueExceeding: true } } }, sendOk)
+      app.get('/blocks', { config: { rateLimit: { max: 5, blockSize: 4 } } }, sendOk)
       for (const minutes of [30, 40])
         app.get(`/${minutes}`, { config: { rateLimit: false }, preHandler: app.rateLimit({ timeWindow: minutes * MINUTE_MS }) }, sendOk)
       return app
     })
     await checkLimits(visit, { '/global': 10, '/own': 20, '/30': 30, '/40': 40 })
+    await checkBlocks(visit, '/blocks')
   },
   async 'express-rate-limit'(rateLimit) {
     const { ExpressRateLimitStore } = load('balsa/express-rate-limit')
+    if (spec.startsWith('express-rate-limit@1.')) {
+      rateLimit({ store: new ExpressRateLimitStore(stores[0]) })
+      return assert.match((await once(process, 'warning'))[0].message, /needs express-rate-limit 6 or later/)
+    }
     const visit = await visitor((store) => {
       const app = load('express')()
       const limit = (minutes, more) =>
         rateLimit({ max: 2, windowMs: minutes * MINUTE_MS, store: new ExpressRateLimitStore(store), ...more })
       for (const minutes of [10, 20]) app.get(`/${minutes}`, limit(minutes), sendOk)
       app.get('/refunded', limit(30, { skipSuccessfulRequests: true }), sendOk)
+      app.get('/blocks', limit(50, { max: 5, store: new ExpressRateLimitStore(store, { blockSize: 4 }) }), sendOk)
       app.get('/close', limit(40, { skipSuccessfulRequests: true }), async (request, response) => {
         for (const client of clients) await (await client).close()
         sendOk(request, response)
@@ -96,6 +108,7 @@ const CHECKS = {
       return app
     })
     await checkLimits(visit, { '/10': 10, '/20': 20 })
+    await checkBlocks(visit, '/blocks')
     for (let sent = 0; sent < 10; sent++) assert.equal((await visit('/refunded')).status, 200)
     const [[warning]] = await Promise.all([once(process, 'warning'), visit('/close')])
     assert.match(warning.message, /refund.*closed/)

@@ -12,7 +12,7 @@ const [EXPRESS_4, EXPRESS_5] = ['express@4.21.2', 'express@5.3.0']
 const PROJECTS = [
   [[...FASTIFY_3, EXPRESS_4], '@fastify/rate-limit@6.0.1', '@fastify/session@6.5.2', 'express-rate-limit@5.5.1'],
   [[...FASTIFY_3, EXPRESS_4], '@fastify/session@8.3.0', 'express-rate-limit@6.11.2', 'express-session@1.15.6'],
-  [[...FASTIFY_4, EXPRESS_4], '@fastify/rate-limit@7.6.0', '@fastify/session@9.0.0', 'express-session@1.17.3'],
+  [[...FASTIFY_4, EXPRESS_4], '@fastify/rate-limit@7.6.0', '@fastify/session@9.0.0', 'express-session@1.17.3', 'express-rate-limit@1.2.0'],
   [[...FASTIFY_4, EXPRESS_4], '@fastify/rate-limit@8.1.1', '@fastify/session@10.9.0', 'express-rate-limit@7.5.1'],
   [FASTIFY_4, '@fastify/rate-limit@9.1.0', 'keyv@4.5.4'],
   [FASTIFY_5, '@fastify/rate-limit@10.3.0', '@fastify/session@11.0.0', 'keyv@5.6.0'],
@@ -21,6 +21,8 @@ const PROJECTS = [
 ]
 
 const REFUSED = { 'express-rate-limit@5.5.1': /needs express-rate-limit 6 or later/ }
+/** The libraries that never call a store, so that an adapter can only warn of them. */
+const WARNED = ['express-rate-limit@1.2.0']
 
 export async function versions(setup) {
   for (const [at, [frameworks, ...libraries]] of PROJECTS.entries()) {
@@ -30,7 +32,7 @@ export async function versions(setup) {
     for (const library of libraries) {
       const run = () => project.run([process.execPath, 'checks.mjs', library])
       if (library in REFUSED) await project.check(`${library} fails at the start`, () => assert.rejects(run(), REFUSED[library]))
-      else await project.check(`${library} works`, run)
+      else await project.check(`${library} ${WARNED.includes(library) ? 'gives a warning' : 'works'}`, run)
     }
   }
 }

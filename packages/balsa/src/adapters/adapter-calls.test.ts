@@ -1,6 +1,7 @@
 /** The order of calls, the opening and the closing of the store, as seen through the adapters. */
 import { rm } from 'node:fs/promises'
 import { setImmediate } from 'node:timers/promises'
+import type { Namespace } from '@balsa/kv'
 import type { SessionData } from 'express-session'
 import { Keyv } from 'keyv'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -9,7 +10,9 @@ import { ExpressSessionStore } from '../express-session.js'
 import { KeyvBalsa } from '../keyv.js'
 import { temporaryDirectory } from '../local-cluster.test-support.js'
 import { openStore as openOnDisk } from '../open-store.js'
+import { AdapterCalls } from './adapter-calls.js'
 import { openStore, recordWarnings } from './adapters.test-support.js'
+import { fakeTime } from './limiters.test-support.js'
 
 const data = { cookie: {} } as SessionData
 
@@ -101,4 +104,21 @@ it('fails the calls that waited for a failed preparation together, and then trie
   vi.spyOn(store, 'transaction').mockRejectedValueOnce(new Error('outage'))
   expect(await Promise.all(['ann', 'bob'].map((key) => limits.increment(key).catch(String)))).toEqual(['Error: outage', 'Error: outage'])
   expect(await limits.increment('ann')).toMatchObject({ totalHits: 1 })
+})
+
+it("ends calls that wait behind long work at the store's deadline, and gives the others the time that is left", async () => {
+  fakeTime()
+  const keys = { [Symbol.for('balsa.timing')]: { deadlineMs: 5000 } } as unknown as Namespace
+  const calls = new AdapterCalls((call) => call(keys))
+  const long = calls.alone(() => new Promise((resolve) => setTimeout(resolve, 6000)))
+  const work = vi.fn(async (_: Namespace, options?: object) => options)
+  calls.prepare('once', work)
+  const late = Promise.allSettled([calls.run(work), calls.alone(work)])
+  await vi.advanceTimersByTimeAsync(2000)
+  const inTime = calls.run(work)
+  await vi.advanceTimersByTimeAsync(4000)
+  expect(await late).toMatchObject([{ reason: { code: 'DEADLINE' } }, { reason: { code: 'DEADLINE' } }])
+  expect([await long, await inTime, work.mock.calls.length]).toEqual([undefined, { deadlineMs: 1000 }, 1])
+  const prepared = calls.prepare('once', () => Promise.resolve('again'))
+  expect(await calls.run(async () => prepared())).toBe('again')
 })

@@ -1,18 +1,10 @@
 import fastifyRateLimit from '@fastify/rate-limit'
 import fastify from 'fastify'
 import { expect, it } from 'vitest'
-import { ExpressRateLimitStore, type ExpressRateLimitStoreOptions } from '../express-rate-limit.js'
+import { ExpressRateLimitStore } from '../express-rate-limit.js'
 import { fastifyRateLimitStore } from '../fastify-rate-limit.js'
-import type { TestStore } from '../test-store/test-store.js'
 import { openStore, recordWarnings } from './adapters.test-support.js'
-
-function limiter(store: TestStore, windowMs: number, options?: ExpressRateLimitStoreOptions): ExpressRateLimitStore {
-  const limits = new ExpressRateLimitStore(store, options)
-  limits.init({ windowMs })
-  return limits
-}
-
-const hit = async (limits: ExpressRateLimitStore, key = 'ann'): Promise<number> => (await limits.increment(key)).totalHits
+import { hit, limiter } from './limiters.test-support.js'
 
 it.each([
   [8, [2]],
@@ -55,6 +47,34 @@ it('warns that nameSpace does not separate registrations, unless they have a pre
   expect(warnings).toEqual([])
   await register()
   expect(warnings).toEqual([expect.stringContaining('nameSpace')])
+})
+
+it("warns once if two registrations with different windows share a handler's counter", async () => {
+  const [store, warnings] = [await openStore(), recordWarnings()]
+  const register = async (timeWindow: number) => {
+    const app = fastify()
+    await app.register(fastifyRateLimit, { timeWindow, store: fastifyRateLimitStore(store) })
+    return app
+  }
+  const [one, other] = [await register(1000), await register(2000)]
+  for (const timeWindow of [5000, 5000, 6000]) one.rateLimit({ timeWindow })
+  expect(warnings).toEqual([])
+  for (const timeWindow of [5000, 6000]) other.rateLimit({ timeWindow })
+  expect(warnings).toEqual([expect.stringContaining('nameSpace')])
+})
+
+it('warns once if two functions compute the windows of one counter', async () => {
+  const [app, warnings] = [fastify(), recordWarnings()]
+  await app.register(fastifyRateLimit, { store: fastifyRateLimitStore(await openStore()) })
+  const [short, long] = [() => 1000, () => 9000]
+  app.rateLimit({ timeWindow: short })
+  app.rateLimit({ timeWindow: short })
+  app.rateLimit({ timeWindow: long, keyGenerator: ({ ip }) => `login ${ip}` })
+  app.get('/', { config: { rateLimit: { timeWindow: long } } }, () => '')
+  expect(warnings).toEqual([])
+  app.rateLimit({ timeWindow: long })
+  app.rateLimit({ timeWindow: long })
+  expect(warnings).toEqual([expect.stringContaining('is a function')])
 })
 
 it('keeps one counter for a window that a function computes', async () => {
