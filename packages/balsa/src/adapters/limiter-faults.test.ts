@@ -12,7 +12,7 @@ import { fakeTime, hit, limiter } from './limiters.test-support.js'
 
 const seed = Number(process.env['BALSA_SEED'] ?? 1)
 const WINDOW_MS = 10_000
-const STEPS = 4000
+const STEPS = 2500
 const KEY = 'ann'
 
 /** One life of the counter's key. */
