@@ -94,7 +94,7 @@ const directory = await mkdtemp(join(root, '.bench-'))
 const closers = []
 /** Aborted when an application ends, or by a signal. */
 const interruption = new AbortController()
-const interrupted = once(interruption.signal, 'abort').then(() => Promise.reject(interruption.signal.reason))
+const interrupted = once(interruption.signal, 'abort').then(() => interruption.signal.throwIfAborted())
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort(new Error(`stopped by ${signal}`)))
 
 /** Starts a side's servers, and returns the backend of each instance. @param {string} name @returns {Promise<WebApp['backend'][]>} */

@@ -12,8 +12,10 @@ import { fakeTime, hit, limiter } from './limiters.test-support.js'
 
 const seed = Number(process.env['BALSA_SEED'] ?? 1)
 const WINDOW_MS = 10_000
-const STEPS = 2500
+const STEPS = 2000
 const KEY = 'ann'
+/** A link adds its write's number times this to each count, so that a hit's count shows which write has counted it. */
+const WRITE_TAG = 100_000
 
 /** One life of the counter's key. */
 interface Window {
@@ -81,8 +83,10 @@ class Instance {
   /** The calls that the store has not applied yet, in call order. With blocks, only the refunds. */
   readonly #unapplied: Call[] = []
   readonly #counted: Call[] = []
-  /** The window of the last write of hits whose response has arrived, and the step in which that write was sent. */
-  #source: { readonly window: Window | undefined; readonly sentAt: number } = { window: undefined, sentAt: 0 }
+  /** The writes of hits: the window that each reached, and the step in which it was sent. */
+  readonly #writes: { window?: Window | undefined; readonly sentAt: number }[] = []
+  /** The windows of the hits that a block has taken back since the last hit. */
+  readonly #refundedInMemory: (Window | undefined)[] = []
   readonly #resets: number[] = []
   #isStarted = false
 
@@ -117,7 +121,7 @@ class Instance {
 
   hit(): void {
     const call = this.#note({ type: 'hit', step: this.#world.step })
-    const counting = this.blockSize === 0 ? this.#increment(KEY, 1).then(({ value }) => Math.max(1, value)) : hit(this.#limits)
+    const counting = this.blockSize === 0 ? this.#increment(KEY, 1).then(({ value }) => value) : hit(this.#limits)
     counting.then((count) => this.#checkCount(call, count)).catch(() => undefined)
   }
 
@@ -128,9 +132,8 @@ class Instance {
     refunded.window?.hits.delete(refunded)
     const queued = this.requests.length
     void this.#limits.decrement(KEY)
-    const { window } = this.#source
     if (this.requests.length > queued) this.#unapplied.push({ type: 'refund', step: this.#world.step, window: refunded.window })
-    else if (window !== undefined && window !== refunded.window) window.lateRefunds++
+    else this.#refundedInMemory.push(refunded.window)
   }
 
   reset(): void {
@@ -158,39 +161,41 @@ class Instance {
 
   #increment(key: string, by: number): Promise<WithTtl<number>> {
     const world = this.#world
-    const sentAt = world.step
-    let window: Window | undefined
-    const apply = async (): Promise<WithTtl<number>> => {
+    const write = { sentAt: world.step }
+    const tag = by > 0 ? WRITE_TAG * this.#writes.push(write) : 0
+    return this.#send(async () => {
       const counted = await world.keys.increment(key, by, { windowMs: WINDOW_MS })
       await world.observe()
-      window = world.window
+      const { window } = Object.assign(write, { window: world.window })
       if (by < 0 && this.#applied('refund')?.window !== window && window !== undefined) window.lateRefunds++
       for (let at = 1; at <= by; at++) Object.assign(this.#applied('hit') ?? {}, { exactCount: Math.max(1, counted.value - by + at) })
       if (by > 0) world.totals.writes++
-      return counted
-    }
-    return this.#send(apply, () => by > 0 && (this.#source = { window, sentAt }))
+      return { ...counted, value: tag + counted.value }
+    })
   }
 
-  #send<Result>(apply: () => Promise<Result>, onResponse?: () => unknown): Promise<Result> {
+  #send<Result>(apply: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.requests.push(async () => {
         const result = await apply()
         await this.#world.observe()
         const isLost = this.#isStarted && this.#world.random.bool(0.02)
-        this.responses.push(() => (isLost ? reject(new Error('lost response')) : (onResponse?.(), resolve(result))))
+        this.responses.push(() => (isLost ? reject(new Error('lost response')) : resolve(result)))
       })
     })
   }
 
-  #checkCount(call: Call, count: number): void {
+  #checkCount(call: Call, tagged: number): void {
     const world = this.#world
-    const { window, sentAt } = this.#source
+    const write = Math.round(tagged / WRITE_TAG)
+    const count = Math.max(1, tagged - write * WRITE_TAG)
+    const { window, sentAt } = this.#writes[write - 1] ?? { sentAt: 0 }
     world.totals.hits++
     if (this.blockSize <= 1) world.check(count === call.exactCount, `a hit got ${count}, and not ${call.exactCount}`)
     if (window === undefined) return world.check(false, 'a hit was never counted')
     world.check(call.step < window.expiredAt, 'a hit was counted in a window that had ended before it')
     world.check(!this.#resets.some((step) => sentAt < step && step < call.step), "a hit was counted before its instance's reset")
+    window.lateRefunds += this.#refundedInMemory.splice(0).filter((other) => other !== window).length
     window.hits.add(Object.assign(call, { window, count }))
     this.#counted.push(call)
     // A limiter admits the hits whose count is at most its limit. This checks every limit, as a function might compute it.
@@ -204,13 +209,13 @@ async function takeStep(world: World, instances: Instance[]): Promise<void> {
   const { random } = world
   const instance = random.pick(instances)
   const choice = random.int(100)
-  if (choice < 34) instance.hit()
-  else if (choice < 60) await instance.requests.shift()?.()
-  else if (choice < 86) instance.responses.shift()?.()
-  else if (choice < 92) instance.refund()
-  else if (choice < 95) instance.read()
-  else if (choice < 99) await world.pass(random.int(WINDOW_MS / 4))
-  else if (random.bool()) instance.reset()
+  if (choice < 22) instance.hit()
+  else if (choice < 51) await instance.requests.shift()?.()
+  else if (choice < 80) instance.responses.shift()?.()
+  else if (choice < 88) instance.refund()
+  else if (choice < 92) instance.read()
+  else if (choice < 97) await world.pass(random.int(WINDOW_MS / 4))
+  else if (choice < 99) instance.reset()
   else {
     // The store may still apply what the crashed instance had sent.
     for (const request of instance.requests.slice(0, random.int(3))) await request()
@@ -221,7 +226,8 @@ async function takeStep(world: World, instances: Instance[]): Promise<void> {
 
 it.each([
   ['without blocks', [1, 1, 0]],
-  ['with blocks', [3, 10, 1, 0]],
+  ['with blocks', [4, 4]],
+  ['in a mixed deployment', [3, 10, 1, 0]],
 ])(`no limiter admits too many %s, and counts without blocks are exact (replay with BALSA_SEED=${seed})`, async (_, blockSizes) => {
   const world = new World(await openStore())
   recordWarnings()

@@ -14,14 +14,14 @@ export interface Hit {
   /** Above 1 only for a limit that never extends its windows. */
   readonly blockSize: number
   /** If it returns a time for the hit's count, the window ends that many ms from now. */
-  extensionMs(count: number): number | null
+  readonly extensionMs: (count: number) => number | null
 }
 
 interface PendingHit {
   readonly hit: Hit
   readonly deadline: Deadline
-  resolve(window: WithTtl<number>): void
-  reject(error: unknown): void
+  readonly resolve: (window: WithTtl<number>) => void
+  readonly reject: (error: unknown) => void
 }
 
 /** A counter that has writes in flight. */
