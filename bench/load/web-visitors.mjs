@@ -46,7 +46,10 @@ function httpClient(port) {
     })
 }
 
-/** Connects the sockets of all rooms. Returns a call that sends a message, and waits until its whole room has it. @param {number[]} ports */
+/**
+ * Connects the sockets of all rooms. Returns a call that sends a message, and waits until its whole room has it.
+ * @param {readonly number[]} ports
+ */
 async function joinRooms(ports) {
   /** Called for each delivery of a message. @type {Map<number, () => void>} */
   const awaited = new Map()
@@ -79,7 +82,7 @@ async function joinRooms(ports) {
 
 /**
  * Logs the users in, fills the cache and the rooms, and returns one call for each kind of work.
- * @param {number[]} ports @param {number} userCount @returns {Promise<Record<string, () => Promise<unknown>>>}
+ * @param {readonly number[]} ports @param {number} userCount @returns {Promise<Record<string, () => Promise<unknown>>>}
  */
 export async function visitorsOf(ports, userCount) {
   const clients = ports.map(httpClient)

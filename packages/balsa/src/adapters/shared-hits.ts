@@ -97,7 +97,7 @@ export class SharedHits {
       waiting.add(pending)
       stopTimer = deadline.watch(() => reject(waiting.delete(pending) ? deadline.notSent() : deadline.noResponse()))
     })
-    counted.then(stopTimer, stopTimer)
+    void counted.then(stopTimer, stopTimer)
     return counted
   }
 
