@@ -11,7 +11,8 @@
  *                  flood is a request of one client that is over its limit, and besieged is a page while 96 callers flood;
  *                  chat is a Socket.IO broadcast, until the six sockets of its room have it
  *   --sides LIST   any of balsa (its defaults), blocks (Balsa with blocks of 10 hits, and a mirror of the cache), durable (Valkey with
- *                  two replicas, an fsync for each write, and WAITAOF) and default (Valkey); balsa and blocks are compared with the later ones
+ *                  two replicas, an fsync for each write, and WAITAOF) and default (Valkey);
+ *                  balsa and blocks are compared with the later ones
  *   --beside DIR   add another built checkout, from 0.6.0 on, with its defaults
  *   --rounds N     turns for each load and side (5)
  *   --seconds N    the length of a turn (2)

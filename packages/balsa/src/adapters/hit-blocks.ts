@@ -1,7 +1,7 @@
 /**
- * Hits that an instance has counted in advance. A write that takes a counter from 20 to 30 owns the counts 21 to 30, and each later hit gets
- * the next of them. No other hit of that window gets these counts, so the limiter admits no more than its limit, whatever that is. A block
- * that is lost, as in a crash, can only make the limiter refuse early.
+ * Hits that an instance has counted in advance. A write that takes a counter from 20 to 30 owns the counts 21 to 30, and each later hit
+ * gets the next of them. No other hit of that window gets these counts, so the limiter admits no more than its limit, whatever that is.
+ * A block that is lost, as in a crash, can only make the limiter refuse early.
  */
 import type { WithTtl } from '@balsa/kv'
 import type { StoreTiming } from './store-timing.js'
