@@ -1,5 +1,5 @@
 import type { Namespace } from '@balsa/kv'
-import { type CloseTask, closeTasksOf } from '@balsa/kv/internal'
+import { adapterLinkOf, type CloseTask } from '@balsa/kv/internal'
 
 /** The tasks that `store.close()` runs and awaits first. Delete a task while it has no work, so that the store does not retain it. */
 export interface BeforeClose {
@@ -9,10 +9,10 @@ export interface BeforeClose {
 
 /** Also takes the promise of a store, and then hands the tasks over when it is open. */
 export function beforeCloseOf(store: Namespace | PromiseLike<Namespace>): BeforeClose {
-  let tasks = closeTasksOf(store) ?? new Set()
+  let tasks = adapterLinkOf(store)?.closeTasks ?? new Set()
   const handOver = (open: Namespace): void => {
     const early = tasks
-    tasks = closeTasksOf(open) ?? early
+    tasks = adapterLinkOf(open)?.closeTasks ?? early
     for (const task of early) tasks.add(task)
   }
   // The adapter's calls report a store that fails to open.

@@ -4,7 +4,7 @@
  * A block that is lost, as in a crash, can only make the limiter refuse early.
  */
 import type { WithTtl } from '@balsa/kv'
-import type { StoreTiming } from './store-timing.js'
+import type { StoreTiming } from '@balsa/kv/internal'
 
 /** For each limiter. Past this number, further clients get no block: dropping one would cost its client the unused hits. */
 const MAX_BLOCKS = 50_000

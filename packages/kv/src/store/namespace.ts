@@ -10,7 +10,7 @@ import { mapIterable, mapWatch } from '../api/convenience/map-iterable.js'
 import { channelOf } from '../libraries/channels/channel.js'
 import type { IncrementOptions, Namespace } from '../api/convenience/types.js'
 import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-attempt.js'
-import { closeTasksOf, withCloseTasks } from './close-tasks.js'
+import { adapterLinkOf, withAdapterLink } from './adapter-link.js'
 
 /** What a store shares with all its namespaces. */
 interface Shared {
@@ -79,7 +79,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     channel: (channelName, parse) => channelOf(view, channelName, parse),
     json: (parse) => jsonStore(view, parse),
   }
-  return withCloseTasks(view, closeTasksOf(store))
+  return withAdapterLink(view, adapterLinkOf(store))
 }
 
 function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {

@@ -43,7 +43,7 @@ import { Counters } from '../api/convenience/counters.js'
 import { getWithTtl } from '../api/convenience/time-left.js'
 import { getMany } from '../api/convenience/get-many.js'
 import { jsonStore } from '../api/convenience/json-store.js'
-import { type CloseTask, withCloseTasks } from './close-tasks.js'
+import { type CloseTask, withAdapterLink } from './adapter-link.js'
 import { namespaceOf } from './namespace.js'
 import type {
   Channel,
@@ -191,7 +191,8 @@ export class SessionStore implements Store {
     this.queue = jobs.queue.bind(jobs)
     this.cron = jobs.cron.bind(jobs)
     this.#coordinator = new Coordinator({ ...this.#convenience, suspensions })
-    withCloseTasks(this, this.#closeTasks)
+    const countingClock = suspensions.countingClock()
+    withAdapterLink(this, { closeTasks: this.#closeTasks, deadlineMs: this.#environment.defaultDeadlineMs, now: () => countingClock.now() })
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 
