@@ -6,23 +6,18 @@ import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapters/adapter-store.js'
 import { deleteRange } from './adapters/delete-range.js'
 import { holdResponse, holdResponses } from './adapters/held-responses.js'
-import { expiryOf, SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
+import { expiryOf } from './adapters/session-json.js'
+import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
 
 export type { SessionStoreOptions } from './adapters/sessions.js'
 
 /** Options of {@link ExpressSessionStore}. */
 export interface ExpressSessionStoreOptions extends SessionStoreOptions {
-  /** Whether a request that does not change its session leaves its expiry alone. Default false. */
+  /** Whether a request that does not change its session leaves its expiry alone, as in connect-redis. Default false. */
   readonly disableTouch?: boolean | undefined
 }
 
-/** What was stored when a session was read. */
-interface Origin {
-  readonly id: string
-  readonly expiryMs: number | null
-  readonly lease: bigint
-}
-
+const FORMAT = { adapter: 'ExpressSessionStore', checksStoredExpiry: false, stringify: JSON.stringify }
 const ALL = { prefix: '' }
 
 const requestOf = (session: SessionData): IncomingMessage | undefined => (session as { req?: IncomingMessage } | undefined)?.req
@@ -34,40 +29,34 @@ const requestOf = (session: SessionData): IncomingMessage | undefined => (sessio
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
   readonly #disablesTouch: boolean
-  readonly #origins = new WeakMap<SessionData, Origin>()
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
     super()
     checkOptions('ExpressSessionStore', options, { ...SESSION_OPTIONS, disableTouch: 'boolean' })
-    this.#sessions = new Sessions('ExpressSessionStore', store, options)
+    this.#sessions = new Sessions(FORMAT, store, options)
     this.#disablesTouch = options.disableTouch ?? false
   }
 
   /** Reads a session, or null if it does not exist. */
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null | undefined> {
-    const reading = this.#sessions.get(id).then((entry) => entry && this.#parse(entry))
-    return settle(reading, callback)
+    return settle(this.#sessions.get<SessionData>(id), callback)
   }
 
   /** Called by express-session with the result of `get`. */
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
     const session = super.createSession(request, stored)
-    const origin = this.#origins.get(stored)
-    if (origin !== undefined) this.#origins.set(session, origin)
+    this.#sessions.link(session, stored, session.cookie.expires)
     return session
   }
 
-  /** Stores a session until its cookie expires. */
+  /** Stores a session until its cookie expires. One that has not changed since its request read it is only renewed. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    const storedExpiryMs = this.#originOf(id, session)?.expiryMs ?? null
-    // `touch` does not rewrite the stored date. So a date that is unchanged since the read may be outdated: the key's TTL is right.
-    const hasStoredDate = storedExpiryMs !== null && storedExpiryMs === expiryOf(session)
-    const write = hasStoredDate ? this.#sessions.setKeepingExpiry(id, session) : this.#sessions.set(id, session)
+    const write = this.#sessions.save(id, session).then(() => undefined)
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)
   }
 
-  /** Renews a session's expiry without sending its value. It never revives a destroyed session. */
+  /** Renews a session's expiry, if that is due. It never revives a destroyed session. */
   override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
     const write = this.#touch(id, session)
     holdResponse(requestOf(session), write)
@@ -90,7 +79,7 @@ export class ExpressSessionStore extends Store {
 
   /** Reads all sessions, each with its `id`. */
   override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[] | undefined> {
-    const listing = this.#list({ keysOnly: false }, (entry) => Object.assign(this.#parse(entry), { id: entry.keyText() }))
+    const listing = this.#list({ keysOnly: false }, (entry) => Object.assign(this.#sessions.parse<SessionData>(entry), { id: entry.keyText() }))
     return settle(listing, callback)
   }
 
@@ -115,19 +104,7 @@ export class ExpressSessionStore extends Store {
 
   async #touch(id: string, session: SessionData): Promise<void> {
     const hasExpired = (expiryOf(session) ?? Infinity) <= Date.now()
-    if (hasExpired || !this.#disablesTouch) await this.#sessions.touch(id, session, this.#originOf(id, session)?.lease)
-  }
-
-  #parse(entry: KeyValue): SessionData {
-    const session = entry.json<SessionData>()
-    if (typeof session === 'object' && session !== null)
-      this.#origins.set(session, { id: entry.keyText(), expiryMs: expiryOf(session), lease: entry.lease })
-    return session
-  }
-
-  #originOf(id: string, session: SessionData): Origin | undefined {
-    const origin = this.#origins.get(session)
-    return origin?.id === id ? origin : undefined
+    if (hasExpired || !this.#disablesTouch) await this.#sessions.touch(id, session)
   }
 
   #list<Item>(options: { readonly keysOnly: boolean }, itemOf: (entry: KeyValue) => Item): Promise<Item[]> {

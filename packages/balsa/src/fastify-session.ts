@@ -3,20 +3,40 @@ import type { Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/raft'
 import { type Callback, settle } from './adapters/adapter-store.js'
 import { holdResponse, holdResponses } from './adapters/held-responses.js'
-import { SESSION_OPTIONS, Sessions, type SessionStoreOptions, type StoredSession } from './adapters/sessions.js'
+import type { StoredSession } from './adapters/session-json.js'
+import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
 
-export type { SessionStoreOptions, StoredSession } from './adapters/sessions.js'
+export type { StoredSession } from './adapters/session-json.js'
+export type { SessionStoreOptions } from './adapters/sessions.js'
 
 /** A session keeps its id when it is regenerated, and gets a new generation. */
 interface WithGeneration {
   readonly __fastifySessionMetadata?: { readonly generation?: string } | undefined
 }
 
-/** Puts the generation at the start of the session's JSON, where a transaction can compare it. */
-const generationFirst = (session: StoredSession & WithGeneration): StoredSession & WithGeneration => ({
-  __fastifySessionMetadata: session.__fastifySessionMetadata,
-  ...session,
-})
+const FORMAT = {
+  adapter: 'FastifySessionStore',
+  checksStoredExpiry: true,
+  // The generation goes to the start of the JSON, where a transaction can compare it.
+  stringify: (session: StoredSession & WithGeneration) => JSON.stringify({ __fastifySessionMetadata: session.__fastifySessionMetadata, ...session }),
+}
+
+/** The plugin copies the properties of what it has read into a new object. This one leads back to the read, and is left out of JSON. */
+class ReadLink {
+  readonly #read: object
+
+  constructor(read: object) {
+    this.#read = read
+  }
+
+  get read(): object {
+    return this.#read
+  }
+
+  toJSON(): undefined {
+    return undefined
+  }
+}
 
 const startOf = (generation: string): string => `{"__fastifySessionMetadata":{"generation":${JSON.stringify(generation)}`
 
@@ -36,27 +56,29 @@ export class FastifySessionStore {
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions = {}) {
     checkOptions('FastifySessionStore', options, SESSION_OPTIONS)
-    this.#sessions = new Sessions('FastifySessionStore', store, options)
+    this.#sessions = new Sessions(FORMAT, store, options)
   }
 
   /** Reads a session, or null if it does not exist. */
   get<Session = StoredSession>(id: string, callback?: Callback<Session | null>): Promise<Session | null | undefined> {
-    const reading = this.#sessions.get(id).then((entry) => entry?.json<Session>() ?? null)
-    return settle(reading, callback)
+    const reading = this.#sessions.get<Session>(id)
+    if (callback === undefined) return reading
+    const linked = reading.then((read) => (read instanceof Object ? Object.assign(read, { __balsa: new ReadLink(read) }) : read))
+    return settle(linked, callback)
   }
 
-  /** Stores a session until its cookie expires. */
+  /** Stores a session until its cookie expires. One that has not changed since its request read it is only renewed. */
   set(id: string, session: StoredSession, callback?: Callback): Promise<void> {
     // Versions without generations save a request's session with `set` even while its `destroy()` is pending, which would undo the logout.
     const mayRevive = 'encryptedSessionId' in session && !('__fastifySessionMetadata' in session)
-    const write = (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#sessions.set(id, generationFirst(session))
+    const write = (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#sessions.save(id, this.#linked(session)).then(() => undefined)
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)
   }
 
-  /** Replaces a session atomically. Fails with the code ENOENT if another request has destroyed or regenerated it. */
+  /** Like `set`, but a write fails with the code ENOENT if another request has destroyed or regenerated the session. */
   compareAndSet(id: string, generation: string, session: StoredSession, callback?: Callback): Promise<void> {
-    const write = this.#compareAndSet(id, generation, generationFirst(session))
+    const write = this.#compareAndSet(id, generation, this.#linked(session))
     holdResponse(requestOf(session), write)
     return settle(write, callback)
   }
@@ -72,11 +94,17 @@ export class FastifySessionStore {
     return this.#sessions.settleWrite(write, callback)
   }
 
+  #linked(session: StoredSession & { readonly __balsa?: unknown }): StoredSession {
+    if (session.__balsa instanceof ReadLink) this.#sessions.link(session, session.__balsa.read)
+    return session
+  }
+
   async #compareAndSet(id: string, generation: string, session: StoredSession): Promise<void> {
-    // The session may have been stored in another form, for example by a version of the plugin that had no generations.
-    const isCurrent = (stored: unknown): boolean => ((stored as WithGeneration).__fastifySessionMetadata?.generation ?? id) === generation
-    // Every request saves its session. With compare-and-swap, a user's concurrent requests on several instances could starve each other.
-    if (await this.#sessions.replace(id, session, startOf(generation), isCurrent)) return
+    // A version of the plugin without generations may have stored the session.
+    const accepts = (stored: unknown): boolean => ((stored as WithGeneration).__fastifySessionMetadata?.generation ?? id) === generation
+    const condition = { start: startOf(generation), accepts, isRegeneration: !accepts(session) }
+    // The error makes the plugin clear the cookie after a logout that was not awaited, also if the session needs no write.
+    if (await (this.#destroying.get(id)?.then(() => false) ?? this.#sessions.save(id, session, condition))) return
     throw Object.assign(new Error('the session has been destroyed or regenerated'), { code: 'ENOENT' })
   }
 }

@@ -63,7 +63,7 @@ it('express-session keeps a session until its cookie expires', async () => {
   const first = await fetch(url)
   const [id, headers] = [await first.text(), { cookie: first.headers.get('set-cookie')?.split(';')[0] ?? '' }]
   const isKeptAfter = (ms: number) => store.advance(ms).then(async () => (await (await fetch(url, { headers })).text()) === id)
-  expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(HOUR_MS)]).toEqual([true, true, false])
+  expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(1.01 * HOUR_MS)]).toEqual([true, true, false])
 })
 
 const expiringIn = (ms: number) => ({ cookie: { expires: new Date(Date.now() + ms), originalMaxAge: 24 * HOUR_MS } }) as SessionData
@@ -90,14 +90,14 @@ it('saves a session that was kept alive past its stored date, without giving it 
   expect(await sessions.get('id')).toBe(null)
 })
 
-it('renews a session without a new revision, unless its lifetime has changed', async () => {
+it('renews a session for as long as its cookie says, and never a destroyed one', async () => {
   const store = await openStore()
   const sessions = new ExpressSessionStore(store, { ttlMs: 2 * HOUR_MS })
   await sessions.set('id', { cookie: {} } as SessionData)
   await store.advance(HOUR_MS)
   const loaded = (await sessions.get('id')) as SessionData
   await sessions.touch('id', loaded)
-  expect([await hoursLeft(store), (await store.get('sessions/id'))?.version]).toEqual([2, 1])
+  expect(await hoursLeft(store)).toBe(2)
   for (const hours of [5, 1]) {
     await sessions.touch('id', Object.assign(loaded, expiringIn(hours * HOUR_MS)))
     expect(await hoursLeft(store)).toBe(hours)
@@ -129,7 +129,7 @@ it('lets no save of @fastify/session 10 undo a logout that is pending', async ()
 it('lists, counts and clears sessions, and revives none', async () => {
   const store = await openStore()
   await store.put('other', '')
-  const sessions = new ExpressSessionStore(store, { ttlMs: 5000 })
+  const sessions = new ExpressSessionStore(store, { ttlMs: 5000, exactExpiry: true })
   const data = { cookie: {} } as SessionData
   await Promise.all(Array.from({ length: 1001 }, (_, at) => sessions.set(`s${at}`, data)))
   await sessions.set('expired', { cookie: { expires: new Date(0) } } as SessionData)

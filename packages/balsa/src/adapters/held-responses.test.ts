@@ -1,15 +1,22 @@
 /** Each test keeps a session's write from reaching the store, and looks at what the client has received by then. */
+import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { connect, type IncomingHttpHeaders } from 'node:http2'
+import type { AddressInfo } from 'node:net'
+import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import cookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
 import express, { type Request, type Response } from 'express'
 import session from 'express-session'
-import fastify, { type FastifyRequest } from 'fastify'
-import { describe, expect, it, vi } from 'vitest'
+import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ExpressSessionStore } from '../express-session.js'
 import { FastifySessionStore } from '../fastify-session.js'
 import type { TestStore } from '../test-store/test-store.js'
 import { listen, openStore } from './adapters.test-support.js'
+
+type Fetch = (url: string, init?: { headers?: { cookie: string }; redirect?: 'manual' }) => Promise<{ headers: Headers; text(): Promise<string> }>
 
 const secret = 's'.repeat(32)
 const ignore = (): void => undefined
@@ -34,16 +41,16 @@ function delayWrites(store: TestStore) {
 }
 
 /** Logs in as ann, requests `/act`, and returns the user of the next page. */
-async function userAfterAction(store: TestStore, url: string): Promise<string> {
-  const first = cookieOf(await fetch(`${url}/login`)) ?? ''
+async function userAfterAction(store: TestStore, url: string, send: Fetch = fetch): Promise<string> {
+  const first = cookieOf(await send(`${url}/login`)) ?? ''
   const { started, release } = delayWrites(store)
   const received = vi.fn(cookieOf)
-  const acting = fetch(`${url}/act`, { headers: { cookie: first }, redirect: 'manual' }).then(received)
+  const acting = send(`${url}/act`, { headers: { cookie: first }, redirect: 'manual' }).then(received)
   await started
-  for (let other = 0; other < 3; other++) expect(await (await fetch(`${url}/user`)).text()).toBe('nobody')
+  for (let other = 0; other < 3; other++) expect(await (await send(`${url}/user`)).text()).toBe('nobody')
   expect(received).not.toHaveBeenCalled()
   release()
-  return (await fetch(`${url}/user`, { headers: { cookie: (await acting) ?? first } })).text()
+  return (await send(`${url}/user`, { headers: { cookie: (await acting) ?? first } })).text()
 }
 
 async function expressSite(store: TestStore, act: (request: Request, response: Response) => unknown): Promise<string> {
@@ -96,7 +103,35 @@ describe('Express', () => {
   })
 })
 
-describe.each([true, false])('Fastify with rolling: %s', (rolling) => {
+/** Returns a `fetch` for one connection of HTTP/2. It too resolves at the headers. */
+function http2Fetch(origin: string): Fetch {
+  const connection = connect(origin)
+  onTestFinished(() => connection.destroy())
+  return async (url, { headers } = {}) => {
+    const stream = connection.request({ ':path': new URL(url).pathname, ...headers })
+    const [received] = (await once(stream, 'response')) as [IncomingHttpHeaders]
+    return { headers: new Headers(received['set-cookie']?.map((value) => ['set-cookie', value])), text: () => text(stream) }
+  }
+}
+
+async function fastifySite(store: TestStore, rolling: boolean, http2: boolean, act: (request: FastifyRequest, reply: FastifyReply) => unknown) {
+  const app = fastify({ http2 } as object)
+  const options = { secret, rolling, cookie: { secure: false }, saveUninitialized: false }
+  await app.register(cookie).register(fastifySession, { ...options, store: new FastifySessionStore(store) })
+  app.get('/login', (request) => logIn(request, 'ann').sessionId).get('/user', userOf)
+  await app.get('/act', act).ready()
+  await once(app.server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void app.server.close().closeAllConnections?.())
+  const url = `http://127.0.0.1:${(app.server.address() as AddressInfo).port}`
+  return { url, send: http2 ? http2Fetch(url) : fetch }
+}
+
+describe.each([
+  { rolling: true, http2: false },
+  { rolling: false, http2: false },
+  { rolling: true, http2: true },
+  { rolling: false, http2: true },
+])('Fastify with rolling: $rolling, http2: $http2', ({ rolling, http2 }) => {
   it.each<[string, (request: FastifyRequest) => unknown, string]>([
     ['a change', (request) => logIn(request, 'bob'), 'bob'],
     ['save()', (request) => logIn(request, 'bob').save(), 'bob'],
@@ -104,15 +139,32 @@ describe.each([true, false])('Fastify with rolling: %s', (rolling) => {
     ['destroy(callback)', (request) => request.session.destroy(ignore), 'nobody'],
     ['regenerate()', (request) => request.session.regenerate(), 'nobody'],
   ])('a redirect waits for %s', async (_, act, user) => {
-    const [store, app] = [await openStore(), fastify()]
-    const options = { secret, rolling, cookie: { secure: false }, saveUninitialized: false }
-    await app.register(cookie).register(fastifySession, { ...options, store: new FastifySessionStore(store) })
-    app.get('/login', (request) => logIn(request, 'ann').sessionId).get('/user', userOf)
-    app.get('/act', (request, reply) => {
+    const store = await openStore()
+    const { url, send } = await fastifySite(store, rolling, http2, (request, reply) => {
       act(request)
       return reply.redirect('/user')
     })
-    await app.ready()
-    expect(await userAfterAction(store, await listen(app.server))).toBe(user)
+    expect(await userAfterAction(store, url, send)).toBe(user)
   })
+})
+
+it.each<[string, (reply: FastifyReply) => unknown, string]>([
+  ['no body', (reply) => reply.code(204).send(), ''],
+  ['a text', (reply) => reply.send('bye'), 'bye'],
+  ['a long stream', (reply) => reply.send(Readable.from(Array(100).fill('x'.repeat(1000)))), 'x'.repeat(100_000)],
+])('a held response of HTTP/2 with %s arrives whole', async (_, respond, body) => {
+  const store = await openStore()
+  const { url, send } = await fastifySite(store, false, true, (request, reply) => {
+    void request.session.destroy()
+    return respond(reply.header('set-cookie', 'left=yes'))
+  })
+  const first = cookieOf(await send(`${url}/login`)) ?? ''
+  const { started, release } = delayWrites(store)
+  const received = vi.fn(async (response: Awaited<ReturnType<Fetch>>) => [cookieOf(response), await response.text()])
+  const acting = send(`${url}/act`, { headers: { cookie: first } }).then(received)
+  await started
+  for (let other = 0; other < 3; other++) await (await send(`${url}/user`)).text()
+  expect(received).not.toHaveBeenCalled()
+  release()
+  expect(await acting).toEqual(['left=yes', body])
 })

@@ -1,0 +1,57 @@
+/** What the session stores read and change in a session, as an object of its library or as stored JSON. */
+
+/** The part of a session that the stores read. */
+export interface StoredSession {
+  /** The session expires when its cookie does. */
+  readonly cookie?: { readonly expires?: Date | string | null | undefined } | undefined
+}
+
+interface CookieJson {
+  expires?: string | null | undefined
+  originalExpires?: string | undefined
+  readonly originalMaxAge?: number | null
+  /** In place of `originalMaxAge`, before @fastify/session 10. */
+  readonly maxAge?: number | null
+}
+
+interface SessionJson {
+  readonly cookie?: CookieJson | null
+  /** A copy of the cookie's date, before @fastify/session 10. */
+  expires?: unknown
+}
+
+/** Returns the Unix time in ms at which the cookie expires, or null if it has no expiry. */
+export const expiryOf = ({ cookie }: StoredSession): number | null => (cookie?.expires ? new Date(cookie.expires).getTime() : null)
+
+function cookieOf(session: StoredSession): CookieJson {
+  const cookie = session.cookie as (CookieJson & { toJSON?: () => CookieJson }) | undefined
+  return cookie?.toJSON?.() ?? cookie ?? {}
+}
+
+/** Returns the time that each request gives the cookie, or 0 if it has none, or a date that stays. */
+export function maxAgeOf(session: StoredSession): number {
+  const { originalMaxAge, maxAge } = cookieOf(session)
+  return Math.max(0, Number(originalMaxAge ?? maxAge) || 0)
+}
+
+/** Whether the library gives the cookie a new date when it loads the session, so that the stored date reaches no browser. */
+export const hasOriginalMaxAge = (session: StoredSession): boolean => Boolean(cookieOf(session).originalMaxAge)
+
+/** Returns the JSON with another expiry of the cookie. */
+export function withExpiry(json: string, expiryMs: number | null): string {
+  const session = JSON.parse(json) as SessionJson | null
+  if (!session?.cookie) return json
+  session.cookie.expires = expiryMs === null ? null : new Date(expiryMs).toJSON()
+  return JSON.stringify(session)
+}
+
+function withoutDates(json: string): string {
+  const session = JSON.parse(json) as SessionJson | null
+  if (!session?.cookie) return json
+  if ('maxAge' in session.cookie && 'encryptedSessionId' in session) session.expires = undefined
+  const cookie = { ...session.cookie, expires: undefined, originalExpires: undefined }
+  return JSON.stringify([cookie, { ...session, cookie: undefined }])
+}
+
+/** Whether two sessions are equal but for the cookie's dates, which move with every request. */
+export const isSameSession = (one: string, other: string): boolean => withoutDates(one) === withoutDates(other)

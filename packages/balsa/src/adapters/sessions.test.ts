@@ -1,0 +1,207 @@
+/** What a request costs and how long its session lasts, through the real libraries. */
+import { createServer } from 'node:http'
+import cookie from '@fastify/cookie'
+import fastifySession from '@fastify/session'
+import express from 'express'
+import expressSession from 'express-session'
+import fastify from 'fastify'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { ExpressSessionStore, type ExpressSessionStoreOptions } from '../express-session.js'
+import { FastifySessionStore } from '../fastify-session.js'
+import { listen, openStore } from './adapters.test-support.js'
+
+const secret = 's'.repeat(32)
+const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000]
+
+interface TestSession {
+  user?: string
+  readonly cookie: { maxAge: number }
+  save(done: () => void): unknown
+  destroy(done: () => void): unknown
+  regenerate(done: () => void): unknown
+}
+
+type Action = (session: TestSession, request: { session: TestSession }) => unknown
+
+interface Setup {
+  readonly library: 'Express' | 'Express with resave' | 'Fastify'
+  readonly cookie?: { maxAge?: number; expires?: Date }
+  readonly options?: ExpressSessionStoreOptions
+}
+
+const call = (session: TestSession, method: 'save' | 'destroy' | 'regenerate'): Promise<void> => new Promise((done) => void session[method](done))
+
+/** One user's browser, and a site on a clock that moves only with `pass`. */
+async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options }: Setup) {
+  const store = await openStore()
+  const [startMs, realNow] = [Date.now(), performance.now()]
+  let [passedMs, sentCookie] = [0, '']
+  const spies = [
+    vi.spyOn(Date, 'now').mockImplementation(() => startMs + passedMs),
+    vi.spyOn(performance, 'now').mockImplementation(() => Math.ceil(realNow) + passedMs),
+  ]
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
+  const actions: Action[] = []
+  const handle = async (given: object): Promise<string> => {
+    const request = given as { session: TestSession }
+    const user = request.session.user ?? 'nobody'
+    await actions.shift()?.(request.session, request)
+    return user
+  }
+  const common = { secret, rolling: true, saveUninitialized: false, cookie: { ...settings, secure: false } }
+  let server
+  if (library === 'Fastify') {
+    const app = fastify().register(cookie)
+    await app.register(fastifySession, { ...common, store: new FastifySessionStore(store, options) })
+    server = (await app.get('/', handle).ready()).server
+  } else {
+    const sessions = expressSession({ ...common, resave: library !== 'Express', store: new ExpressSessionStore(store, options) })
+    server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.send(user))))
+  }
+  const url = await listen(server)
+  /** Returns the user that the request found. */
+  const visit = async (action: Action = () => undefined): Promise<string> => {
+    actions.push(action)
+    const response = await fetch(url, { headers: { cookie: sentCookie } })
+    // A cleared cookie stays, as it would in another tab.
+    sentCookie = /^[^=]+=[^;]+/.exec(response.headers.get('set-cookie') ?? '')?.[0] ?? sentCookie
+    return response.text()
+  }
+  const lastIndex = async (): Promise<number> => Number(/^balsa_log_last_index\S* (\d+)/m.exec(await store.metrics())?.[1])
+  return {
+    store,
+    visit,
+    logIn: (user = 'ann') => visit((session) => (session.user = user)),
+    async pass(ms: number): Promise<void> {
+      passedMs += ms
+      await store.advance(ms)
+    },
+    async entriesOf(work: () => Promise<unknown>): Promise<number> {
+      // After a pause, the first read of an expiring key may log the time.
+      await store.range({ prefix: 'sessions/' })
+      const before = await lastIndex()
+      await work()
+      return (await lastIndex()) - before
+    },
+    async leftMs(): Promise<number> {
+      const [entry] = (await store.range({ prefix: 'sessions/' })).entries
+      return (entry && (await store.getWithTtl(entry.key))?.remainingMs) ?? 0
+    },
+  }
+}
+
+describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (library) => {
+  it.each([
+    { cookie: { maxAge: HOUR_MS }, lifetimeMs: HOUR_MS, slackMs: 36_000 },
+    { cookie: { maxAge: 30 * DAY_MS }, lifetimeMs: 30 * DAY_MS, slackMs: MINUTE_MS },
+    { cookie: {}, lifetimeMs: DAY_MS, slackMs: MINUTE_MS },
+  ])('writes an unchanged session only when its slack is used up, with $cookie', async ({ lifetimeMs, slackMs, ...setup }) => {
+    const site = await siteOf({ library, ...setup })
+    await site.logIn()
+    const entries = []
+    for (let request = 0; request < 10; request++) {
+      await site.pass(slackMs / 6)
+      entries.push(await site.entriesOf(async () => expect(await site.visit()).toBe('ann')))
+      expect(await site.leftMs()).toBeGreaterThanOrEqual(lifetimeMs)
+      expect(await site.leftMs()).toBeLessThanOrEqual(lifetimeMs + slackMs)
+    }
+    expect(entries).toEqual([0, 0, 0, 0, 1, 0, 0, 0, 0, 1])
+  })
+
+  it('reads an unchanged session once, and asks only its own member for the time left', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    const [get, leaseInfo] = [vi.spyOn(site.store, 'get'), vi.spyOn(site.store, 'leaseInfo')]
+    await site.visit()
+    expect([get.mock.calls.length, leaseInfo.mock.calls.map(([, options]) => options)]).toEqual([1, [{ consistency: 'stale' }]])
+  })
+
+  it('keeps a session for its whole lifetime after a request that wrote nothing', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    await site.pass(25_000)
+    expect(await site.entriesOf(site.visit)).toBe(0)
+    await site.pass(HOUR_MS - 1)
+    expect(await site.visit()).toBe('ann')
+    await site.pass(1.01 * HOUR_MS)
+    expect(await site.visit()).toBe('nobody')
+  })
+
+  it('writes each change once, also one that is taken back after a save', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    expect(await site.entriesOf(() => site.visit((session) => call(Object.assign(session, { user: 'bob' }), 'save')))).toBe(1)
+    const takeBack: Action = (session) => call(Object.assign(session, { user: 'cy' }), 'save').then(() => (session.user = 'bob'))
+    expect([await site.entriesOf(() => site.visit(takeBack)), await site.visit()]).toEqual([2, 'bob'])
+  })
+
+  it.each([MINUTE_MS, 5 * HOUR_MS])('follows a maxAge that a request sets to %i', async (maxAge) => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    await site.visit((session) => (session.cookie.maxAge = maxAge))
+    expect((await site.leftMs()) / maxAge).toBeCloseTo(1.005, 2)
+  })
+
+  it('with exactExpiry, renews in every request', async () => {
+    const site = await siteOf({ library, options: { exactExpiry: true } })
+    await site.logIn()
+    for (let request = 0; request < 3; request++) {
+      await site.pass(1000)
+      expect([await site.entriesOf(site.visit), await site.leftMs()]).toEqual([1, HOUR_MS])
+    }
+  })
+
+  it.each([{}, { exactExpiry: true }])('lets no renewal undo a save, a shorter lifetime or a logout, with %o', async (options) => {
+    const site = await siteOf({ library, options })
+    const during = async (action: Action): Promise<unknown> => site.pass(50_000).then(() => site.visit(() => site.visit(action)))
+    await site.logIn()
+    await during((session) => (session.user = 'bob'))
+    expect(await site.visit()).toBe('bob')
+    await during((session) => Object.assign(session, { user: 'cy' }, { cookie: Object.assign(session.cookie, { maxAge: MINUTE_MS }) }))
+    expect(await site.leftMs()).toBeLessThanOrEqual(1.01 * MINUTE_MS)
+    await during((session) => call(session, 'destroy'))
+    expect([await site.leftMs(), await site.visit()]).toEqual([0, 'nobody'])
+  })
+
+  it.each([{ maxAge: HOUR_MS }, {}])('with fixedLifetime, only a regeneration starts the lifetime again, with %o', async (settings) => {
+    const site = await siteOf({ library, cookie: settings, options: { fixedLifetime: true, ttlMs: HOUR_MS } })
+    await site.logIn()
+    await site.pass(20 * MINUTE_MS)
+    expect([await site.entriesOf(site.visit), await site.logIn('bob'), await site.visit()]).toEqual([0, 'ann', 'bob'])
+    expect(await site.leftMs()).toBe(40 * MINUTE_MS)
+    await site.visit((session, request) => call(session, 'regenerate').then(() => (request.session.user = 'cy')))
+    expect(await site.leftMs()).toBe(HOUR_MS)
+    await site.pass(HOUR_MS - 1000)
+    expect(await site.visit((session) => site.pass(2000).then(() => (session.user = 'dan')))).toBe('cy')
+    expect([await site.leftMs(), await site.visit()]).toEqual([0, 'nobody'])
+  })
+})
+
+it('with disableTouch, a change renews the session, as in connect-redis', async () => {
+  const site = await siteOf({ library: 'Express', options: { disableTouch: true, exactExpiry: true } })
+  await site.logIn()
+  await site.pass(20 * MINUTE_MS)
+  await site.visit()
+  expect(await site.leftMs()).toBe(40 * MINUTE_MS)
+  await site.logIn('bob')
+  expect(await site.leftMs()).toBe(HOUR_MS)
+})
+
+it('never moves the date of a Fastify cookie that has no maxAge', async () => {
+  const expires = new Date(Date.now() + HOUR_MS)
+  const site = await siteOf({ library: 'Fastify', cookie: { expires } })
+  await site.logIn()
+  await site.pass(20 * MINUTE_MS)
+  expect([await site.entriesOf(site.visit), await site.logIn('bob')]).toEqual([0, 'ann'])
+  const [entry] = (await site.store.range({ prefix: 'sessions/' })).entries
+  expect(entry?.json()).toMatchObject({ user: 'bob', cookie: { expires: expires.toJSON() } })
+  expect([entry?.text().includes('balsa'), await site.leftMs()]).toEqual([false, expires.getTime() - Date.now()])
+})
+
+it('writes a plain object that the application stores, even if it is what was read', async () => {
+  const sessions = new FastifySessionStore(await openStore())
+  await sessions.set('id', { cookie: {} })
+  const read = (await sessions.get('id')) ?? {}
+  await Promise.all([sessions.destroy('id'), sessions.set('id', read)])
+  expect(await sessions.get('id')).toEqual({ cookie: {} })
+})
