@@ -61,6 +61,28 @@ test('the config and presence recipes follow changes', async (t) => {
   )
 })
 
+test('the cache recipe loads an entry once for all instances, and falls back to the source', async (t) => {
+  const { store, run } = await application(t)
+  const rows = new Map([['tea', { price: 3 }]])
+  const database = { loadProduct: t.mock.fn((/** @type {string} */ id) => rows.get(id)), saveProduct: rows.set.bind(rows) }
+  const start = () => run(`${codeOf('docs/recipes/cache.md', 'js')}\nexport { mirror }`, { database })
+  const [one, other] = [await start(), await start()]
+  const both = (/** @type {any} */ { getProduct }) => Promise.all([getProduct('tea'), getProduct('none')])
+  assert.deepEqual(await both(one), [{ price: 3 }, null])
+  await eventually(() => other.mirror.size === 2)
+  assert.deepEqual([await both(other), database.loadProduct.mock.callCount()], [[{ price: 3 }, null], 2])
+  assert.ok((await store.getWithTtl('cache/products/tea')).remainingMs <= 60_000)
+
+  await other.setProduct('tea', { price: 4 })
+  assert.deepEqual(await other.getProduct('tea'), { price: 4 })
+
+  rows.set('tea', { price: 5 })
+  t.mock.method(one.mirror, 'get', () => assert.fail(Object.assign(new Error('behind'), { code: 'TOO_STALE' })))
+  await store.close()
+  assert.deepEqual(await one.getProduct('tea'), { price: 5 })
+  await eventually(() => one.logged.includes('not cached: STOPPED'))
+})
+
 test('the Express routes serve config, leader-only requests and presence', async (t) => {
   const { store, app, run } = await application(t)
   const [lead, lease] = [await store.election('mailer').campaign('a'), await store.lease(60_000)]

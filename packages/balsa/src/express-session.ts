@@ -79,7 +79,9 @@ export class ExpressSessionStore extends Store {
 
   /** Reads all sessions, each with its `id`. */
   override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[] | undefined> {
-    const listing = this.#list({ keysOnly: false }, (entry) => Object.assign(this.#sessions.parse<SessionData>(entry), { id: entry.keyText() }))
+    const listing = this.#list({ keysOnly: false }, (entry) =>
+      Object.assign(this.#sessions.parse<SessionData>(entry), { id: entry.keyText() }),
+    )
     return settle(listing, callback)
   }
 

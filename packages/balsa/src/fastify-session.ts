@@ -18,7 +18,8 @@ const FORMAT = {
   adapter: 'FastifySessionStore',
   checksStoredExpiry: true,
   // The generation goes to the start of the JSON, where a transaction can compare it.
-  stringify: (session: StoredSession & WithGeneration) => JSON.stringify({ __fastifySessionMetadata: session.__fastifySessionMetadata, ...session }),
+  stringify: (session: StoredSession & WithGeneration) =>
+    JSON.stringify({ __fastifySessionMetadata: session.__fastifySessionMetadata, ...session }),
 }
 
 /** The plugin copies the properties of what it has read into a new object. This one leads back to the read, and is left out of JSON. */

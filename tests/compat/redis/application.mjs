@@ -27,7 +27,8 @@ async function withRedis() {
   }
   return {
     socketAdapter: () => load('@socket.io/redis-adapter').createAdapter(ioredis, ioredis.duplicate()),
-    expressSessions: () => new RedisStore({ client }),
+    expressSessions: (options) => new RedisStore({ client, ...options }),
+    msLeft: (id) => client.pTTL(`sess:${id}`),
     expressLimits: (prefix) => new (load('rate-limit-redis').RedisStore)({ prefix, sendCommand: (...args) => client.sendCommand(args) }),
     fastifySessions: () => Object.assign(new RedisStore({ client }), { compareAndSet }),
     fastifyLimits: () => ({ redis: ioredis }),
@@ -39,7 +40,8 @@ async function withBalsa() {
   const store = await load('balsa')['endpoints' in balsa ? 'connect' : 'openStore'](balsa)
   return {
     socketAdapter: () => load('balsa/socket-io').createAdapter(store),
-    expressSessions: () => new (load('balsa/express-session').ExpressSessionStore)(store),
+    expressSessions: (options) => new (load('balsa/express-session').ExpressSessionStore)(store, options),
+    msLeft: async (id) => (await store.getWithTtl(`sessions/${id}`)).remainingMs,
     expressLimits: (prefix, more) => new (load('balsa/express-rate-limit').ExpressRateLimitStore)(store, { prefix, ...more }),
     fastifySessions: () => new (load('balsa/fastify-session').FastifySessionStore)(store),
     fastifyLimits: () => ({ store: load('balsa/fastify-rate-limit').fastifyRateLimitStore(store, { prefix: 'rate-limit/' }) }),
@@ -70,9 +72,20 @@ function servePages(app) {
   app.get('/page', ({ session }, response) => {
     const text = `${session.user ?? 'nobody'}: ${session.news ?? 'no news'}`
     delete session.news
-    // A request for an icon would run beside the next action, and @fastify/session saves the session of every request.
+    // A request for an icon would run beside the next action. On Valkey and on 0.6.0, @fastify/session saves in every request.
     response.type('text/html').send(`<link rel="icon" href="data:,">${text}`)
   })
+}
+
+/** The minutes that a session has left under `disableTouch`: at first, after a touch, and after a change. */
+async function minutesWithoutTouch(backend) {
+  const [sessions, minutes] = [backend.expressSessions({ disableTouch: true }), []]
+  for (const [at, method] of ['set', 'touch', 'set'].entries()) {
+    await sessions[method]('untouched', { cookie: { expires: new Date(Date.now() + (at + 1) * WINDOW_MS) }, at })
+    minutes.push(Math.round((await backend.msLeft('untouched')) / 60_000))
+  }
+  await sessions.destroy('untouched')
+  return minutes
 }
 
 function expressApp(backend) {
@@ -94,6 +107,7 @@ function expressApp(backend) {
   limited('busy', { limit: 60 })
   if (deadlineMs) limited('lenient', { passOnStoreError: true, store: backend.expressLimits('lenient/', { deadlineMs }) })
   app.get('/leader', async (_, response) => response.json(await backend.leader?.()))
+  app.get('/untouched', async (_, response) => response.json(await minutesWithoutTouch(backend)))
   app.use(
     load('express-session')({
       store: backend.expressSessions(),

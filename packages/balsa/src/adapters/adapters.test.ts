@@ -63,7 +63,11 @@ it('express-session keeps a session until its cookie expires', async () => {
   const first = await fetch(url)
   const [id, headers] = [await first.text(), { cookie: first.headers.get('set-cookie')?.split(';')[0] ?? '' }]
   const isKeptAfter = (ms: number) => store.advance(ms).then(async () => (await (await fetch(url, { headers })).text()) === id)
-  expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(1.01 * HOUR_MS)]).toEqual([true, true, false])
+  expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(1.01 * HOUR_MS)]).toEqual([
+    true,
+    true,
+    false,
+  ])
 })
 
 const expiringIn = (ms: number) => ({ cookie: { expires: new Date(Date.now() + ms), originalMaxAge: 24 * HOUR_MS } }) as SessionData

@@ -16,7 +16,10 @@ import { FastifySessionStore } from '../fastify-session.js'
 import type { TestStore } from '../test-store/test-store.js'
 import { listen, openStore } from './adapters.test-support.js'
 
-type Fetch = (url: string, init?: { headers?: { cookie: string }; redirect?: 'manual' }) => Promise<{ headers: Headers; text(): Promise<string> }>
+type Fetch = (
+  url: string,
+  init?: { headers?: { cookie: string }; redirect?: 'manual' },
+) => Promise<{ headers: Headers; text(): Promise<string> }>
 
 const secret = 's'.repeat(32)
 const ignore = (): void => undefined
@@ -114,7 +117,12 @@ function http2Fetch(origin: string): Fetch {
   }
 }
 
-async function fastifySite(store: TestStore, rolling: boolean, http2: boolean, act: (request: FastifyRequest, reply: FastifyReply) => unknown) {
+async function fastifySite(
+  store: TestStore,
+  rolling: boolean,
+  http2: boolean,
+  act: (request: FastifyRequest, reply: FastifyReply) => unknown,
+) {
   const app = fastify({ http2 } as object)
   const options = { secret, rolling, cookie: { secure: false }, saveUninitialized: false }
   await app.register(cookie).register(fastifySession, { ...options, store: new FastifySessionStore(store) })

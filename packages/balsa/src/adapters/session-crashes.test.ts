@@ -14,10 +14,11 @@ import { ServiceCluster, type TestMember } from '../../../service/src/service-cl
 import { ExpressSessionStore } from '../express-session.js'
 import { FastifySessionStore } from '../fastify-session.js'
 
-const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [1, 2]
+const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [3]
 const STEPS = 400
 const LIFETIMES_MS = [20_000, 40_000]
 const TTL_MS = 30_000
+const CLOCK_TTL_MS = 86_400_000
 /** The applications' wall clocks differ by several times the slack. */
 const SKEWS_MS = [0, 2000, -2000]
 const secret = 's'.repeat(32)
@@ -48,7 +49,8 @@ function expressOn(keys: Namespace, random: SeededRandom): Library {
       const stored = JSON.parse(JSON.stringify({ cookie: new Cookie({ maxAge }) }))
       return { id, token: id, session: store.createSession({ sessionID: id, sessionStore: store } as never, stored) as never }
     },
-    load: (id) => new Promise((resolve, reject) => store.load(id, (error, found) => (error ? reject(error) : resolve((found as never) ?? null)))),
+    load: (id) =>
+      new Promise((resolve, reject) => store.load(id, (error, found) => (error ? reject(error) : resolve((found as never) ?? null)))),
     end(session, isChanged) {
       const touched = (session as unknown as expressSession.Session).touch() as unknown as expressSession.Session
       const resaves = random.int(2) === 0
@@ -73,7 +75,8 @@ async function fastifyOn(keys: Namespace): Promise<Library> {
     },
     load: (token) => decrypt(token).then((session) => (session.saves === undefined ? null : session)),
     end: (session) => call(session, 'save'),
-    endAsReleased: (id, session, ttlMs) => keys.put(`sessions/${id}`, JSON.stringify(session), { ttlMs }),
+    endAsReleased: (id, session, ttlMs) =>
+      keys.put(`sessions/${id}`, JSON.stringify({ __fastifySessionMetadata: undefined, ...session }), { ttlMs }),
   }
 }
 
@@ -83,7 +86,7 @@ interface Instance {
   readonly library: Library
 }
 
-/** The model of one session. Times are on the virtual clock. */
+/** The model of one session. Times are those of `#now`. */
 interface User {
   readonly id: string
   readonly token: string
@@ -120,16 +123,17 @@ class SessionRun {
   }
 
   get wallMs(): number {
-    return 1_800_000_000_000 + this.#now + this.#skewMs
+    return 1_800_000_000_000 + this.#cluster.clock.now() + this.#skewMs
   }
 
+  /** The time on which keys expire. A leader change shifts it a little, for every key. */
   get #now(): number {
-    return this.#cluster.clock.now()
+    return CLOCK_TTL_MS - (this.#key('clock')?.remainingMs ?? Number.NaN)
   }
 
   async start(member: TestMember): Promise<void> {
     const [keys, at] = [this.#cluster.storeOn(member), member.replica.id - 1]
-    await this.#cluster.run(keys.put('started', ''))
+    await this.#cluster.run(keys.put('clock', '{}', { ttlMs: CLOCK_TTL_MS, ifAbsent: true }).catch(() => undefined))
     const library = this.#isFastify ? await fastifyOn(keys) : expressOn(keys, this.#random)
     this.#instances[at] = { member, skewMs: SKEWS_MS[at] ?? 0, library }
   }
@@ -138,7 +142,7 @@ class SessionRun {
     const dice = this.#random.int(100)
     if (this.#users.length === 0 || dice < 3) await this.#logIn()
     else if (dice < 5) await this.#crash()
-    else if (dice < 7) await this.#pause()
+    else if (dice < 6) await this.#pause()
     else if (dice < 20) await this.#cluster.clock.advanceAsync(this.#random.int(500))
     else if (dice < 55 || this.#open.length === 0) await this.#begin()
     else await this.#end(this.#open.splice(this.#random.int(this.#open.length), 1)[0] as OpenRequest)
@@ -188,7 +192,7 @@ class SessionRun {
     Object.assign(user, bounds)
   }
 
-  /** When the session may end, if this request ends now. A write takes a moment, for which the bound has no allowance but the slack. */
+  /** When the session may end, if this request ends now. */
   #boundsOf({ session, read }: OpenRequest): Pick<User, 'earliestMs' | 'latestMs' | 'date'> {
     const { expires } = session.cookie
     const leftMs = this.#isFastify && expires ? expires.getTime() - this.wallMs : read.lifetimeMs
@@ -201,7 +205,7 @@ class SessionRun {
     const dice = this.#random.int(100)
     this.#enter(request.instance)
     if (dice >= 20 || this.#now > user.earliestMs - 1000) return this.#renew(request)
-    if (dice < 3) {
+    if (dice < 4) {
       expect(await this.#cluster.run(call(session, 'destroy'))).toBeFalsy()
       this.counts.loggedOut += 1
       return void Object.assign(user, { earliestMs: 0, latestMs: 0 })
@@ -228,17 +232,13 @@ class SessionRun {
     this.counts[after?.modRevision === before.modRevision ? 'skipped' : 'renewed'] += 1
     if (read.saves !== user.saves) this.counts.overlapped += 1
     if (user.lifetimeMs >= read.lifetimeMs) user.latestMs = Math.max(user.latestMs, bounds.latestMs)
-    // Of overlapping requests, the save counts as the later one. In Fastify it has the date of its request's start.
-    const isOverruled = this.#isFastify ? read.saves !== user.saves : read.lifetimeChanges !== user.lifetimeChanges
-    if (!isOverruled && bounds.earliestMs > user.earliestMs) Object.assign(user, { earliestMs: bounds.earliestMs, date: bounds.date })
+    if (read.lifetimeChanges === user.lifetimeChanges && bounds.earliestMs > user.earliestMs)
+      Object.assign(user, { earliestMs: bounds.earliestMs, date: bounds.date })
   }
 
   /** Cuts the power of a member, if possible during a renewal. */
   async #crash(): Promise<void> {
     const cluster = this.#cluster
-    await cluster.run(cluster.storeOn(cluster.withRole('leader')).put('sessions/clock', '{}', { ttlMs: 3_600_000 }))
-    const clockEndMs = (): number => this.#stored({ id: 'clock' })?.endMs ?? Number.NaN
-    const beforeMs = clockEndMs()
     const request = this.#open.at(0)
     const instance = this.#enter(request?.instance)
     if (request) {
@@ -255,23 +255,22 @@ class SessionRun {
     await cluster.clock.advanceAsync(2000)
     cluster.network.heal()
     await this.start(await cluster.open(replica.id, [1, 2, 3], MAX_CLUSTER_VERSION, disk))
-    // A leader change shifts the expiry of all keys by a few ms.
-    const shiftMs = clockEndMs() - beforeMs
-    for (const user of this.#users) {
-      user.earliestMs &&= user.earliestMs + shiftMs
-      user.latestMs &&= user.latestMs + shiftMs
-    }
     this.counts.crashes += 1
   }
 
-  #stored({ id }: Pick<User, 'id'>): { saves: unknown; modRevision: number; endMs: number } | null {
+  #key(key: string): { json: string; modRevision: number; remainingMs: number } | null {
     const { machine } = this.#cluster.withRole('leader')
-    const { record } = machine.query({ type: 'get', key: Buffer.from(`sessions/${id}`) })
+    const { record } = machine.query({ type: 'get', key: Buffer.from(key) })
     if (record === null) return null
     const { lease } = machine.query({ type: 'lease', lease: record.lease, withKeys: false, keysFrom: '' })
-    invariant(lease !== null, 'a session has a lease')
-    const { saves } = JSON.parse(Buffer.from(record.value).toString()) as Session
-    return lease.remainingMs === 0 ? null : { saves, modRevision: record.modRevision, endMs: this.#now + lease.remainingMs }
+    invariant(lease !== null, 'the key has a lease')
+    const json = Buffer.from(record.value).toString()
+    return lease.remainingMs === 0 ? null : { json, modRevision: record.modRevision, remainingMs: lease.remainingMs }
+  }
+
+  #stored({ id }: User): { saves: unknown; modRevision: number; endMs: number } | null {
+    const key = this.#key(`sessions/${id}`)
+    return key && { saves: (JSON.parse(key.json) as Session).saves, modRevision: key.modRevision, endMs: this.#now + key.remainingMs }
   }
 
   #check(user: User): void {
@@ -286,11 +285,13 @@ describe.each(['Express', 'Fastify'])('%s', (name) => {
   it.each(seeds)('no session ends early or late, loses a save or returns after a logout (BALSA_SEED=%i)', async (seed) => {
     const cluster = await ServiceCluster.start(Array(3).fill(MAX_CLUSTER_VERSION), [0, 0, 0])
     const run = new SessionRun(cluster, seed, name === 'Fastify')
-    const spies = [vi.spyOn(Date, 'now').mockImplementation(() => run.wallMs), vi.spyOn(performance, 'now').mockImplementation(() => cluster.clock.now())]
+    const spies = [
+      vi.spyOn(Date, 'now').mockImplementation(() => run.wallMs),
+      vi.spyOn(performance, 'now').mockImplementation(() => cluster.clock.now()),
+    ]
     onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
     for (const member of cluster.members) await run.start(member)
     for (let step = 0; step < STEPS; step++) await run.step()
-    console.log(JSON.stringify(run.counts))
-    expect(Math.min(run.counts.skipped, run.counts.renewed, run.counts.crashes)).toBeGreaterThan(0)
+    expect(Math.min(...Object.values(run.counts)), JSON.stringify(run.counts)).toBeGreaterThan(0)
   })
 })

@@ -29,7 +29,8 @@ interface Setup {
   readonly options?: ExpressSessionStoreOptions
 }
 
-const call = (session: TestSession, method: 'save' | 'destroy' | 'regenerate'): Promise<void> => new Promise((done) => void session[method](done))
+const call = (session: TestSession, method: 'save' | 'destroy' | 'regenerate'): Promise<void> =>
+  new Promise((done) => void session[method](done))
 
 /** One user's browser, and a site on a clock that moves only with `pass`. */
 async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options }: Setup) {
@@ -204,4 +205,17 @@ it('writes a plain object that the application stores, even if it is what was re
   const read = (await sessions.get('id')) ?? {}
   await Promise.all([sessions.destroy('id'), sessions.set('id', read)])
   expect(await sessions.get('id')).toEqual({ cookie: {} })
+})
+
+it.each([false, true])('fails the save of an unchanged Fastify session only if the logout came first: %s', async (isLogoutFirst) => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  await site.pass(MINUTE_MS)
+  const logOut: Action = (session) => call(session, 'destroy')
+  let outcome: unknown
+  await site.visit(async (session) => {
+    if (isLogoutFirst) await site.visit(logOut)
+    ;[outcome] = await Promise.all([call(session, 'save'), isLogoutFirst || logOut(session, { session })])
+  })
+  expect([(outcome as { code: string } | undefined)?.code, await site.leftMs()]).toEqual([isLogoutFirst ? 'ENOENT' : undefined, 0])
 })

@@ -5,7 +5,7 @@
  * slack is used up. The store says how long the key has left, so the decision needs no agreement of wall clocks, and sees the writes of
  * every release. Such a renewal is conditional on the revision that was read, so it undoes nothing.
  */
-import type { KeyValue, Namespace, Operation } from '@balsa/kv'
+import type { KeyValue, Namespace, Operation, TransactionResult } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { AdapterCalls } from './adapter-calls.js'
 import { type Callback, settle, toTtlMs, whenOpenIn } from './adapter-store.js'
@@ -56,8 +56,8 @@ export interface SaveCondition {
 interface StoredVersion {
   readonly json: string
   readonly modRevision: number
-  /** The key lasts until this `performance.now()`. Null if that is unknown. */
-  readonly endMs: number | null
+  /** 0n if the key has none, or if it is unknown. */
+  readonly lease: bigint
 }
 
 /** What a session object was read from, or last written as. */
@@ -80,8 +80,9 @@ interface WantedExpiry {
   readonly leftMs: number
   readonly lifetimeMs: number
   readonly slackMs: number
-  /** The TTL and the stored date of a write. */
+  /** What a write stores, with the slack: the TTL, its end, and the date. */
   readonly ttlMs: number
+  readonly storedEndMs: number
   readonly storedExpiryMs: number | null
 }
 
@@ -94,8 +95,16 @@ interface SessionWrite {
   readonly condition: SaveCondition | undefined
 }
 
-/** The version that the session object now stands for, null if that is unknown, or 'refused' if the session is gone. */
-type WriteOutcome = StoredVersion | null | 'refused'
+/**
+ * The version that the session object now stands for, or null if that is unknown. A save whose condition fails is 'refused', and a renewal
+ * whose session was destroyed or regenerated finds it 'gone'.
+ */
+type WriteOutcome = StoredVersion | null | 'refused' | 'gone'
+
+const versionOf = (entry: KeyValue): StoredVersion => ({ json: entry.text(), modRevision: entry.modRevision, lease: entry.lease })
+
+const versionWritten = (json: string, { results: [put] }: TransactionResult): StoredVersion | null =>
+  put?.type === 'put' ? { json, modRevision: put.modRevision, lease: put.lease } : null
 
 const sessionOf = ({ json }: StoredVersion): StoredSession => (JSON.parse(json) as StoredSession | null) ?? {}
 
@@ -111,6 +120,8 @@ export class Sessions {
   readonly #isFixed: boolean
   readonly #warnings: FailureWarnings
   readonly #origins = new WeakMap<object, Origin>()
+  /** The last call that was made for each id, while it is pending. */
+  readonly #lastWrites = new Map<string, Origin>()
 
   constructor(format: SessionFormat, store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions) {
     const { prefix = 'sessions/', ttlMs = DAY_MS, exactExpiry = false, fixedLifetime = false } = options
@@ -134,16 +145,22 @@ export class Sessions {
   get<Session>(id: string): Promise<Session | null> {
     return this.calls.run(async (keys) => {
       const entry = await keys.get(id)
-      return entry && this.parse<Session>(entry, this.#hasSlack ? await endOf(keys, entry) : null)
+      return entry && this.parse<Session>(entry)
     })
   }
 
   /** Parses a session, and records its origin. */
-  parse<Session>(entry: KeyValue, endMs: number | null = null): Session {
+  parse<Session>(entry: KeyValue): Session {
     const session = entry.json<Session & StoredSession>()
     if (typeof session !== 'object' || session === null) return session
-    const version = { json: entry.text(), modRevision: entry.modRevision, endMs }
-    this.#origins.set(session, { id: entry.keyText(), date: session.cookie?.expires, expiryMs: expiryOf(session), hasBeenStored: true, version })
+    const version = versionOf(entry)
+    this.#origins.set(session, {
+      id: entry.keyText(),
+      date: session.cookie?.expires,
+      expiryMs: expiryOf(session),
+      hasBeenStored: true,
+      version,
+    })
     return session
   }
 
@@ -159,7 +176,9 @@ export class Sessions {
     // Only the libraries save by habit. An application that stores a plain object means to write it.
     const isOfLibrary = typeof (session as { touch?: unknown }).touch === 'function'
     return this.#write(id, session, condition, (keys, write, version) =>
-      isOfLibrary && version !== null && isSameSession(json, version.json) ? this.#renew(keys, write, version) : this.#put(keys, write, json),
+      isOfLibrary && version !== null && isSameSession(json, version.json)
+        ? this.#renew(keys, write, version)
+        : this.#put(keys, write, json),
     )
   }
 
@@ -174,6 +193,7 @@ export class Sessions {
   }
 
   async destroy(id: string): Promise<void> {
+    this.#lastWrites.delete(id)
     await this.calls.run((keys) => keys.delete(id))
   }
 
@@ -187,16 +207,24 @@ export class Sessions {
     const origin = known?.id === id ? known : { id, date: null, expiryMs: null, hasBeenStored: false, version: null }
     const expiryMs = expiryOf(session)
     // A date that has not been set since the read asks for nothing. It may be outdated, because a renewal need not move it.
-    const hasStoredDate = expiryMs !== null && expiryMs === origin.expiryMs && (session.cookie?.expires === origin.date || maxAgeOf(session) === 0)
+    const hasStoredDate =
+      expiryMs !== null && expiryMs === origin.expiryMs && (session.cookie?.expires === origin.date || maxAgeOf(session) === 0)
     const isFixed = this.#isFixed && condition?.isRegeneration !== true && (expiryMs ?? Infinity) > Date.now()
     const asked = { id, keepsExpiry: hasStoredDate || isFixed, mayCreate: !(this.#isFixed && origin.hasBeenStored), condition }
     const wantedNow = this.#wantedExpiryOf(session)
     const pending = { ...origin, version: null }
     this.#origins.set(session, pending)
-    const outcome = await this.calls.run((keys) => work(keys, { ...asked, wanted: wantedNow() }, origin.version))
-    if (outcome === 'refused') return false
-    if (this.#origins.get(session) === pending) this.#origins.set(session, { ...pending, hasBeenStored: true, version: outcome })
-    return true
+    this.#lastWrites.set(id, pending)
+    try {
+      const outcome = await this.calls.run((keys) => work(keys, { ...asked, wanted: wantedNow() }, origin.version))
+      if (outcome === 'refused') return false
+      // A renewal first asks for the time left, so a later logout can pass it. In call order, the renewal has succeeded.
+      if (outcome === 'gone') return this.#lastWrites.get(id) !== pending
+      if (this.#origins.get(session) === pending) this.#origins.set(session, { ...pending, hasBeenStored: true, version: outcome })
+      return true
+    } finally {
+      if (this.#lastWrites.get(id) === pending) this.#lastWrites.delete(id)
+    }
   }
 
   #lifetimeOf(session: StoredSession): number {
@@ -211,17 +239,26 @@ export class Sessions {
     const storedExpiryMs = expiryMs !== null && hasOriginalMaxAge(session) ? expiryMs + addedMs : expiryMs
     return () => {
       const leftMs = expiryMs === null ? lifetimeMs : expiryMs - Date.now()
-      return { expiryMs, endMs: performance.now() + leftMs, leftMs, lifetimeMs, slackMs, ttlMs: toTtlMs(leftMs + addedMs), storedExpiryMs }
+      const endMs = performance.now() + leftMs
+      return {
+        expiryMs,
+        endMs,
+        leftMs,
+        lifetimeMs,
+        slackMs,
+        ttlMs: toTtlMs(leftMs + addedMs),
+        storedEndMs: endMs + addedMs,
+        storedExpiryMs,
+      }
     }
   }
 
   async #put(keys: Namespace, write: SessionWrite, given: string): Promise<WriteOutcome> {
     const { id: key, wanted, keepsExpiry, condition } = write
-    const json = this.#format.checksStoredExpiry && !keepsExpiry && wanted.expiryMs !== null ? withExpiry(given, wanted.storedExpiryMs) : given
+    const json =
+      this.#format.checksStoredExpiry && !keepsExpiry && wanted.expiryMs !== null ? withExpiry(given, wanted.storedExpiryMs) : given
     const timed: Operation = wanted.leftMs > 0 ? { type: 'put', key, value: json, ttlMs: wanted.ttlMs } : { type: 'delete', key }
     const kept: Operation = { type: 'put', key, value: json, lease: 'keep' }
-    const endMs = keepsExpiry ? null : performance.now() + wanted.ttlMs
-    const written = ({ revision }: { revision: number }): WriteOutcome => (hasExpired(write) ? null : { json, modRevision: revision, endMs })
     if (condition !== undefined) {
       const compare = [
         { key, is: '>', value: condition.start },
@@ -229,42 +266,60 @@ export class Sessions {
         { key, is: '<', value: Buffer.concat([Buffer.from(condition.start), Uint8Array.of(0xff)]) },
       ] as const
       const result = await keys.transaction({ compare, success: [keepsExpiry ? kept : timed] })
-      return result.succeeded ? written(result) : replaceAccepted(keys, write, json, condition)
+      return result.succeeded ? versionWritten(json, result) : replaceAccepted(keys, write, json, condition)
     }
-    if (!keepsExpiry) return written(await (hasExpired(write) ? keys.delete(key) : keys.put(key, json, { ttlMs: wanted.ttlMs })))
-    const result = await keys.transaction({ compare: [{ key, is: '>', lease: 0n }], success: [kept], failure: write.mayCreate ? [timed] : [] })
-    const [put] = result.results
-    return put?.type === 'put' ? { json, modRevision: put.modRevision, endMs: this.#hasSlack ? await endOf(keys, put) : null } : null
+    if (keepsExpiry) {
+      const failure = write.mayCreate ? [timed] : []
+      return versionWritten(json, await keys.transaction({ compare: [{ key, is: '>', lease: 0n }], success: [kept], failure }))
+    }
+    if (hasExpired(write)) return keys.delete(key).then(() => null)
+    return { json, modRevision: (await keys.put(key, json, { ttlMs: wanted.ttlMs })).revision, lease: 0n }
   }
 
-  /** Gives the key the wanted expiry, unless it has it. The session keeps the data that is stored, which may be newer than `read`. */
+  /** Gives the key the wanted expiry, unless it has it. */
   async #renew(keys: Namespace, write: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
-    const { id: key, wanted, condition } = write
+    const { wanted } = write
     if (write.keepsExpiry) return read
     if (hasExpired(write)) return this.#put(keys, write, read.json)
-    const { slackMs } = wanted
-    if (slackMs > 0 && this.#lasts(read, wanted, MARGIN * slackMs) && (read.endMs ?? Infinity) <= wanted.endMs + slackMs) return read
+    if (wanted.slackMs > 0) {
+      const endMs = await endOf(keys, read)
+      if (endMs === null) return this.#renewCurrent(keys, write, read)
+      if (endMs <= wanted.endMs + wanted.slackMs && this.#lasts(read, endMs - MARGIN * wanted.slackMs, wanted)) return read
+    }
+    return (await this.#setEnd(keys, write, read, wanted.storedEndMs)) ?? this.#renewCurrent(keys, write, read)
+  }
+
+  /**
+   * Renews what another request has written since `read`. A lifetime that it has shortened stays, and so does an expiry that is late
+   * enough, so one of several concurrent renewals ends them all.
+   */
+  async #renewCurrent(keys: Namespace, write: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
+    const { id, wanted, condition } = write
     const readLifetimeMs = this.#lifetimeOf(sessionOf(read))
-    for (let stored = read; ; ) {
-      const { checksStoredExpiry } = this.#format
-      const json = checksStoredExpiry ? withExpiry(stored.json, wanted.storedExpiryMs) : stored.json
-      const { succeeded, revision } = await keys.transaction({
-        compare: [{ key, modRevision: stored.modRevision }],
-        success: [{ type: 'put', key, value: checksStoredExpiry ? json : { keep: true }, ttlMs: wanted.ttlMs }],
-      })
-      if (succeeded) return stored === read ? { json, modRevision: revision, endMs: wanted.endMs - wanted.leftMs + wanted.ttlMs } : read
-      const entry = await keys.get(key)
-      if (entry === null || condition?.accepts(entry.json()) === false) return 'refused'
-      stored = { json: entry.text(), modRevision: entry.modRevision, endMs: await endOf(keys, entry) }
-      // Another request has written. A lifetime that it has shortened stays, and so does an expiry that is late enough, so one of several
-      // concurrent renewals ends them all.
-      if (isShorter(this.#lifetimeOf(sessionOf(stored)), readLifetimeMs)) return read
-      if (!isShorter(wanted.lifetimeMs, readLifetimeMs) && this.#lasts(stored, wanted, 0)) return read
+    for (;;) {
+      const entry = await keys.get(id)
+      if (entry === null || condition?.accepts(entry.json()) === false) return 'gone'
+      const current = versionOf(entry)
+      if (isShorter(this.#lifetimeOf(sessionOf(current)), readLifetimeMs)) return read
+      const keptEndMs = isShorter(wanted.lifetimeMs, readLifetimeMs) ? 0 : ((await endOf(keys, current)) ?? 0)
+      if (this.#lasts(current, keptEndMs, wanted)) return read
+      if (await this.#setEnd(keys, write, current, Math.max(keptEndMs, wanted.storedEndMs))) return read
     }
   }
 
-  #lasts(version: StoredVersion, wanted: WantedExpiry, marginMs: number): boolean {
-    if (version.endMs === null || version.endMs < wanted.endMs + marginMs) return false
+  /** Returns the new version, or null if `version` is no longer the stored one. */
+  async #setEnd(keys: Namespace, { id: key, wanted }: SessionWrite, version: StoredVersion, endMs: number): Promise<StoredVersion | null> {
+    const { checksStoredExpiry } = this.#format
+    const json = checksStoredExpiry ? withExpiry(version.json, wanted.storedExpiryMs) : version.json
+    const result = await keys.transaction({
+      compare: [{ key, modRevision: version.modRevision }],
+      success: [{ type: 'put', key, value: checksStoredExpiry ? json : { keep: true }, ttlMs: toTtlMs(endMs - performance.now()) }],
+    })
+    return versionWritten(json, result)
+  }
+
+  #lasts(version: StoredVersion, endMs: number, wanted: WantedExpiry): boolean {
+    if (endMs < wanted.endMs) return false
     return !this.#format.checksStoredExpiry || (expiryOf(sessionOf(version)) ?? Infinity) >= (wanted.expiryMs ?? Infinity)
   }
 }
@@ -272,14 +327,14 @@ export class Sessions {
 const hasExpired = ({ wanted, keepsExpiry }: SessionWrite): boolean => !keepsExpiry && !(wanted.leftMs > 0)
 
 /**
- * Returns the `performance.now()` until which a key lasts, or null. The member has just caught up with `entry`, so it can say
- * that from its own state, without a second round of the cluster.
+ * Returns the `performance.now()` until which a key lasts, or null if its lease is unknown or has been replaced. The member has caught up
+ * with `version` to read or write it, so it can answer from its own state, without a second round of the cluster.
  */
-async function endOf(keys: Namespace, entry: Pick<KeyValue, 'lease' | 'modRevision'>): Promise<number | null> {
-  if (entry.lease === 0n) return null
+async function endOf(keys: Namespace, version: StoredVersion): Promise<number | null> {
+  if (version.lease === 0n) return null
   const askedMs = performance.now()
-  const lease = await keys.leaseInfo(entry.lease, { consistency: 'stale' })
-  return lease !== null && lease.revision >= entry.modRevision ? askedMs + lease.remainingMs : null
+  const lease = await keys.leaseInfo(version.lease, { consistency: 'stale' })
+  return lease !== null && lease.revision >= version.modRevision ? askedMs + lease.remainingMs : null
 }
 
 /** For a stored session whose JSON begins in another way, for example because a version of the plugin without generations wrote it. */
