@@ -34,7 +34,10 @@ export function maxAgeOf(session: StoredSession): number {
   return Math.max(0, Number(originalMaxAge ?? maxAge) || 0)
 }
 
-/** Whether the library gives the cookie a new date when it loads the session, so that the stored date reaches no browser. */
+/**
+ * Whether the stored date may have the slack. From version 10, @fastify/session checks it and then gives such a cookie a new one. Earlier
+ * versions do not check it, and can send it to the browser.
+ */
 export const hasOriginalMaxAge = (session: StoredSession): boolean => Boolean(cookieOf(session).originalMaxAge)
 
 /** Returns the JSON with another expiry of the cookie. */

@@ -219,3 +219,16 @@ it.each([false, true])('fails the save of an unchanged Fastify session only if t
   })
   expect([(outcome as { code: string } | undefined)?.code, await site.leftMs()]).toEqual([isLogoutFirst ? 'ENOENT' : undefined, 0])
 })
+
+it('does not write an unchanged session in the form of @fastify/session 6', async () => {
+  const store = await openStore()
+  const sessions = new FastifySessionStore(store)
+  const dated = (read: object | null | undefined, ms: number) => {
+    const expires = new Date(Date.now() + ms)
+    return { ...read, expires, cookie: { maxAge: DAY_MS, expires }, encryptedSessionId: 'signed', touch: () => undefined }
+  }
+  await sessions.set('id', dated(null, DAY_MS))
+  const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
+  await sessions.set('id', dated(read, DAY_MS + 1000))
+  expect((await store.get('sessions/id'))?.version).toBe(1)
+})

@@ -320,7 +320,9 @@ export class Sessions {
 
   #lasts(version: StoredVersion, endMs: number, wanted: WantedExpiry): boolean {
     if (endMs < wanted.endMs) return false
-    return !this.#format.checksStoredExpiry || (expiryOf(sessionOf(version)) ?? Infinity) >= (wanted.expiryMs ?? Infinity)
+    if (!this.#format.checksStoredExpiry) return true
+    const stored = sessionOf(version)
+    return !hasOriginalMaxAge(stored) || (expiryOf(stored) ?? Infinity) >= (wanted.expiryMs ?? Infinity)
   }
 }
 
