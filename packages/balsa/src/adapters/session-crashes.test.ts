@@ -50,9 +50,11 @@ function expressOn(keys: Namespace, random: SeededRandom): Library {
       return { id, token: id, session: store.createSession({ sessionID: id, sessionStore: store } as never, stored) as never }
     },
     load: (id) =>
-      new Promise((resolve, reject) => store.load(id, (error, found) => (error ? reject(error) : resolve((found as never) ?? null)))),
+      new Promise((resolve, reject) =>
+        store.load(id, (error, found) => (error ? reject(error as Error) : resolve((found as never) ?? null))),
+      ),
     end(session, isChanged) {
-      const touched = (session as unknown as expressSession.Session).touch() as unknown as expressSession.Session
+      const touched = (session as unknown as expressSession.Session).touch()
       const resaves = random.int(2) === 0
       return isChanged || resaves ? call(session, 'save') : new Promise((done) => void store.touch(touched.id, touched, done))
     },
@@ -66,7 +68,7 @@ async function fastifyOn(keys: Namespace): Promise<Library> {
   const decrypt = (token: string, options = {}) =>
     new Promise<Session & { sessionId: string; encryptedSessionId: string }>((resolve, reject) => {
       const request = {} as { session: never }
-      app.decryptSession(token, request as never, options, (error) => (error ? reject(error) : resolve(request.session)))
+      app.decryptSession(token, request as never, options, (error) => (error ? reject(error as Error) : resolve(request.session)))
     })
   return {
     async create(maxAge) {
@@ -145,7 +147,7 @@ class SessionRun {
     else if (dice < 6) await this.#pause()
     else if (dice < 20) await this.#cluster.clock.advanceAsync(this.#random.int(500))
     else if (dice < 55 || this.#open.length === 0) await this.#begin()
-    else await this.#end(this.#open.splice(this.#random.int(this.#open.length), 1)[0] as OpenRequest)
+    else await this.#end(this.#open.splice(this.#random.int(this.#open.length), 1)[0])
     await this.#cluster.clock.advanceAsync(10)
     for (const user of this.#users.slice(-3)) this.#check(user)
   }
@@ -200,7 +202,8 @@ class SessionRun {
     return { earliestMs, latestMs: earliestMs + read.lifetimeMs / 100, date: expires ? this.wallMs + leftMs : Infinity }
   }
 
-  async #end(request: OpenRequest): Promise<void> {
+  async #end(request: OpenRequest | undefined): Promise<void> {
+    invariant(request !== undefined, 'a request is open')
     const { user, session, read } = request
     const dice = this.#random.int(100)
     this.#enter(request.instance)

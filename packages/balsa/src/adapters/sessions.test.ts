@@ -54,7 +54,8 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
   if (library === 'Fastify') {
     const app = fastify().register(cookie)
     await app.register(fastifySession, { ...common, store: new FastifySessionStore(store, options) })
-    server = (await app.get('/', handle).ready()).server
+    await app.get('/', handle).ready()
+    server = app.server
   } else {
     const sessions = expressSession({ ...common, resave: library !== 'Express', store: new ExpressSessionStore(store, options) })
     server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.send(user))))
