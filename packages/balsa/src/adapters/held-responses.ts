@@ -2,7 +2,8 @@
  * Holds a response back until its session's write has ended. A browser follows a redirect as soon as it has the headers, possibly to
  * another instance, and the session libraries do not always wait for their store.
  *
- * The bytes wait in the connection, or in the stream of HTTP/2, so the response behaves as it does on a slow network. `cork()` would not do: `end()` undoes it.
+ * The bytes wait in the connection, or in the stream of HTTP/2, so the response behaves as it does on a slow network.
+ * `cork()` would not do: `end()` undoes it.
  */
 import { subscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage, ServerResponse } from 'node:http'
