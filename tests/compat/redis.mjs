@@ -8,6 +8,7 @@ import { Project } from './apps/project.mjs'
 import { installed } from './checks.mjs'
 import { fromCondaForge } from './programs.mjs'
 import { adapters } from './redis/adapters.mjs'
+import { moving } from './redis/moving.mjs'
 import { rows } from './redis/rows.mjs'
 import { sequences } from './redis/sequences.mjs'
 import { sockets } from './redis/sockets.mjs'
@@ -24,7 +25,8 @@ const FRAMEWORKS = [
   '@fastify/rate-limit@11.3.0',
 ]
 const COUNTERPARTS = ['redis@6.4.0', 'ioredis@6.2.0', '@socket.io/redis-adapter@8.3.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1']
-const PARTS = ['rows', 'sequences', 'adapters', 'versions', 'sockets']
+const BULLMQ = 'bullmq@6.9.0'
+const PARTS = ['rows', 'sequences', 'adapters', 'versions', 'sockets', 'moving']
 const wanted = process.env['REDIS']?.split(',') ?? PARTS
 
 export async function prepare() {
@@ -55,6 +57,7 @@ export async function run({ cluster, checks, directory }) {
     if (wanted.includes('adapters')) await adapters(project, valkey.endpoint)
     if (wanted.includes('versions')) await versions(project.setup)
     if (wanted.includes('sockets')) await sockets(project.setup, valkey.endpoint)
+    if (wanted.includes('moving')) await moving(project.setup, [...FRAMEWORKS, ...COUNTERPARTS, BULLMQ])
   } finally {
     redis.disconnect()
     await valkey.close()

@@ -23,9 +23,8 @@ async function runForADay(code) {
   return credits === undefined ? calls : [credits]
 }
 
-test('runs the job examples of jobs.md and the README', async () => {
-  const [ann, bob, tick] = [{ to: 'ann@example.com' }, { to: 'bob@example.com' }, new Date('1970-01-01T01:30:00Z')]
-  assert.deepEqual(await runForADay(codeOf('README.md#schedules-and-background-jobs', 'js')), [bob, ann, tick])
+test('runs the job examples of jobs.md', async () => {
+  const [ann, tick] = [{ to: 'ann@example.com' }, new Date('1970-01-01T01:30:00Z')]
   assert.deepEqual(await runForADay(codeOf('docs/jobs.md', 'js', 0)), [ann, tick])
   assert.deepEqual(await runForADay(codeOf('docs/jobs.md#shutting-down', 'js')), ['film'])
   assert.deepEqual(await runForADay(codeOf('docs/jobs.md#transactions', 'js')), ['+10'])

@@ -1,7 +1,7 @@
 // @ts-check
 /** Follows the manual with the packed and installed package. Only hosts, ports and paths are replaced. Needs the npm registry. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -11,6 +11,7 @@ import { until } from '../support/local-cluster.mjs'
 import { root, tool } from '../../scripts/processes.mjs'
 import { releasedBuild } from '../release/released-build.mjs'
 import { codeOf } from './blocks.mjs'
+import { evaluate } from './evaluate.mjs'
 import { install, openTerminal } from './terminal.mjs'
 
 const APP = codeOf('docs/embedding.md#embedding-the-store', 'js')
@@ -174,4 +175,22 @@ test('the example of testing.md passes under Vitest', async (t) => {
   const { run, write } = await newUser(t)
   write('counter.test.ts', codeOf('docs/testing.md', 'ts'))
   assert.match(await run(`"${tool('vitest')}" run`), /Tests +\d+ passed/)
+})
+
+test("Nest's cache module keeps its entries in the store, as keyv.md shows", async (t) => {
+  const nest = mkdtempSync(join(tmpdir(), 'balsa-nest-'))
+  t.after(() => rmSync(nest, { recursive: true, force: true }))
+  const packages = ['@nestjs/common@12.6.3', '@nestjs/core@12.6.3', '@nestjs/cache-manager@12.0.5', 'cache-manager@7.2.9', 'keyv@5.6.0']
+  await install(nest, ['--ignore-scripts', ...packages])
+  symlinkSync(join(project, 'node_modules/balsa'), join(nest, 'node_modules/balsa'))
+  const program = `import { CACHE_MANAGER } from '@nestjs/cache-manager'
+    import { NestFactory } from '@nestjs/core'
+    const store = require('balsa').testStore()
+    ${codeOf('docs/keyv.md#nestjs', 'ts')}
+    const app = await NestFactory.createApplicationContext(cacheModule, { logger: false, abortOnError: false })
+    await app.get(CACHE_MANAGER).set('ann', { admin: true })
+    console.log(await app.get(CACHE_MANAGER).get('ann'), (await (await store).range({ prefix: 'keyv/cache/' })).count)
+    await app.close()
+    await (await store).close()`
+  assert.deepEqual((await evaluate(program, {}, nest)).logged, [{ admin: true }, 1])
 })

@@ -14,7 +14,6 @@ const NOT_RUN: readonly (readonly [place: string, language: string, reason: stri
   ['docs/lab.md', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md#mutants', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md', 'sh', SUITE_COMMANDS],
-  ['docs/kubernetes.md', 'sh', 'needs Kubernetes and etcd'],
   ['docs/deployment.md#systemd', 'sh', 'needs systemd'],
 ]
 
@@ -23,7 +22,7 @@ const pages = sources.filter(({ path }) => path.endsWith('.md'))
 const nameOf = ({ page, line }: Block): string => `${page}:${line}`
 const listed = NOT_RUN.flatMap(([place, language, , index = 0]) => selectBlocks(place, language, index)).map(nameOf)
 const run = sources
-  .filter(({ path }) => hasTests(path) || /^tests\/compat\/(?:apps\/|containers)/.test(path))
+  .filter(({ path }) => hasTests(path) || /^tests\/compat\/(?:apps\/|containers|redis\/moving)/.test(path))
   .flatMap(({ text }) => [...text.matchAll(/codeOf\('(.+?)', '(\w+)'(?:, (\d+))?\)/g)])
   .flatMap(([, place = '', language = '', index]) => selectBlocks(place, language, index === undefined ? undefined : Number(index)))
   .map(nameOf)

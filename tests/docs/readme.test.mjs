@@ -1,0 +1,33 @@
+// @ts-check
+/** Runs the application on the README's first screen. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { codeOf } from './blocks.mjs'
+import { evaluate } from './evaluate.mjs'
+
+test("the README's application keeps a session, counts requests and runs a job", async (t) => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'balsa-readme-'))
+  const { app } = await evaluate(`import express from 'express'\nexport const app = express()`)
+  /** @type {(data: unknown) => void} */
+  let send = () => undefined
+  const sent = new Promise((resolve) => (send = resolve))
+  const login = `app.post('/login', (request, response) => response.json((request.session.user = 'ann')))`
+  const code = `${codeOf('README.md', 'mjs').replace("'./data'", 'dataDir')}${login}\nexport { store }`
+  const { store } = await evaluate(code, { app, dataDir, send, secret: 'of the cookies' })
+  const server = app.listen(0, '127.0.0.1')
+  t.after(async () => {
+    server.close().closeAllConnections()
+    await store.close()
+    rmSync(dataDir, { recursive: true })
+  })
+  await once(server, 'listening')
+  const post = (/** @type {string} */ path, cookie = '') =>
+    fetch(`http://127.0.0.1:${server.address().port}${path}`, { method: 'POST', headers: { cookie } })
+
+  const invited = await post('/invite', (await post('/login')).headers.get('set-cookie')?.split(';')[0])
+  assert.deepEqual([invited.status, invited.headers.get('x-ratelimit-remaining'), await sent], [200, '98', { from: 'ann' }])
+})
