@@ -24,8 +24,14 @@ const FRAMEWORKS = [
   '@fastify/session@11.2.2',
   '@fastify/rate-limit@11.3.0',
 ]
-const COUNTERPARTS = ['redis@6.4.0', 'ioredis@6.2.0', '@socket.io/redis-adapter@8.3.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1']
-const BULLMQ = 'bullmq@6.9.0'
+const COUNTERPARTS = [
+  'redis@6.4.0',
+  'ioredis@6.2.0',
+  '@socket.io/redis-adapter@8.3.0',
+  'connect-redis@9.0.0',
+  'rate-limit-redis@6.0.1',
+  'bullmq@6.9.0',
+]
 const PARTS = ['rows', 'sequences', 'adapters', 'versions', 'sockets', 'moving']
 const wanted = process.env['REDIS']?.split(',') ?? PARTS
 
@@ -57,7 +63,7 @@ export async function run({ cluster, checks, directory }) {
     if (wanted.includes('adapters')) await adapters(project, valkey.endpoint)
     if (wanted.includes('versions')) await versions(project.setup)
     if (wanted.includes('sockets')) await sockets(project.setup, valkey.endpoint)
-    if (wanted.includes('moving')) await moving(project.setup, [...FRAMEWORKS, ...COUNTERPARTS, BULLMQ])
+    if (wanted.includes('moving')) await moving(project.setup)
   } finally {
     redis.disconnect()
     await valkey.close()

@@ -61,7 +61,9 @@ export class Instances {
     await project.writeRecipe(codeOf('docs/moving.md#the-applications-code', 'js') + codeOf('docs/moving.md#the-scripts', 'js'))
     await project.writeRecipe(codeOf('docs/moving.md#copying-sessions', 'js') + codeOf('docs/moving.md#collecting-jobs-and-counters', 'js'))
     // All users have one address, so the limit must be out of reach.
-    const using = codeOf('docs/moving.md#using-them', 'js').replace('limit: 1000', 'limit: 1e9').replace('env.PORT', "env.PORT, '127.0.0.1'")
+    const using = codeOf('docs/moving.md#using-them', 'js')
+      .replace('limit: 1000', 'limit: 1e9')
+      .replace('env.PORT', "env.PORT, '127.0.0.1'")
     project.write('app.cjs', START + using + ROUTES)
     project.write('only-redis.cjs', ONLY_REDIS)
     project.write('earlier.cjs', START + using.replace('stores.cjs', 'only-redis.cjs') + ROUTES)

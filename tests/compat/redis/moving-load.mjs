@@ -53,7 +53,8 @@ export class Load {
     await this.#logout(this.#idle.shift(), '/forget')
     this.#price += 1
     await this.#get('/reprice')
-    for (let count = 0; count < 3; count++) assert.equal((await this.#get(`/price/${this.#price}`)).body, this.#price, 'a stale cache entry')
+    for (let count = 0; count < 3; count++)
+      assert.equal((await this.#get(`/price/${this.#price}`)).body, this.#price, 'a stale cache entry')
     const [id, earliestMs] = [`later${++this.#lastId}`, Date.now() + HOUR_MS]
     await this.#get(`/mail/${id}/${HOUR_MS}`)
     this.laterJobs.set(id, [earliestMs, Date.now() + HOUR_MS])

@@ -1,4 +1,4 @@
-/** Follows docs/moving.md under load: to Balsa, all the way back, and to Balsa again. Then finds every session, job and count. */
+/** Follows docs/moving.md under load: to Balsa, back to Redis, and to Balsa again. Then finds every session, job and count. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -11,10 +11,22 @@ import { HOUR_MS, Load } from './moving-load.mjs'
 
 const BACKLOG = 200
 
-/** Each deploy, the script that the guide runs after it, and the number of instances that it reaches if it is abandoned. */
-const THERE = [['redis'], ['redis,balsa', 'copy.mjs'], ['balsa,redis', 'collect.mjs'], ['balsa']]
-const BACK = [['balsa,redis', 'copy.mjs'], ['redis,balsa', 'collect.mjs'], ['redis'], [EARLIER_RELEASE]]
-const THERE_WITH_A_TURN = [...THERE.slice(0, 2), ['balsa,redis', null, 1], ['redis,balsa', 'collect.mjs', 1], ...THERE.slice(2)]
+/** Each deploy has its setting, the script that the guide runs after it, and the number of instances that it reaches, if not all. */
+const WAYS = {
+  'a false start': [
+    ['redis', null, 1],
+    [EARLIER_RELEASE, null, 1],
+  ],
+  there: [['redis'], ['redis,balsa', 'copy.mjs'], ['balsa,redis', 'collect.mjs'], ['balsa']],
+  back: [['balsa,redis', 'copy.mjs'], ['redis,balsa', 'collect.mjs'], ['redis']],
+  'there again': [
+    ['redis,balsa', 'copy.mjs'],
+    ['balsa,redis', null, 1],
+    ['redis,balsa', 'collect.mjs', 1],
+    ['balsa,redis', 'collect.mjs'],
+    ['balsa'],
+  ],
+}
 
 /** Adds a job that has failed once, so that its due time is not the time of its addition plus its delay. */
 async function addRetriedJob({ Worker }, bull, connection, load) {
@@ -86,16 +98,18 @@ async function checkTheEnd(project, { instances, load }, store) {
   })
   await project.check(`each of ${load.dueJobs.length} jobs has run once`, () => ranEachJobOnce(project, load))
   await project.check(`each of ${load.laterJobs.size} delayed jobs waits in Balsa for its time`, () => keepsLaterJobs(store, load))
-  await project.check(`the counter has all ${load.views} views`, async () => assert.equal(await store.json().get('counters/views'), load.views))
+  await project.check(`the counter has all ${load.views} views`, async () =>
+    assert.equal(await store.json().get('counters/views'), load.views),
+  )
   await project.check('the scripts refuse to run while only one store is in use', async () => {
     for (const script of ['copy.mjs', 'collect.mjs']) await assert.rejects(instances.script(script), /STORES must name both stores/)
   })
   await project.check('with two of three instances down, the third answers 500', () => failsAlone(instances))
 }
 
-export async function moving(setup, packages) {
-  const project = new Project({ ...setup, name: 'moving' })
-  await project.install(...packages)
+/** Works in a folder of the project that `setup` describes, and uses that project's packages. */
+export async function moving(setup) {
+  const project = new Project({ ...setup, name: `${setup.name}/moving` })
   const library = createRequire(join(project.cwd, 'package.json'))
   // A server of its own, because the last checks run without it.
   const valkey = await startValkey(setup.directory, false)
@@ -109,10 +123,12 @@ export async function moving(setup, packages) {
     await instances.start()
     for (let count = 0; count < 10; count++) await load.leaveTraces()
     load.start()
-    for (const [way, steps] of Object.entries({ there: THERE, back: BACK, 'there again': THERE_WITH_A_TURN }))
+    for (const [way, steps] of Object.entries(WAYS))
       for (const step of steps) {
         await takeStep({ instances, load, bull }, step)
-        await project.check(`${way}: ${step[0]}${step[2] ? ' on one instance' : ''}, after ${load.requests} correct responses`, () => load.throwIfFailed())
+        await project.check(`${way}: ${step[0]}${step[2] ? ' on one instance' : ''}, after ${load.requests} correct responses`, () =>
+          load.throwIfFailed(),
+        )
       }
     await load.stop()
     await bull.close()
