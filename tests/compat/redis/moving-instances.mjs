@@ -1,5 +1,8 @@
 /** Three instances of an application that is made of the code in docs/moving.md, and its rolling deploys. */
 import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
+import { inspect } from 'node:util'
 import { codeOf } from '../../docs/blocks.mjs'
 import { until } from '../../support/local-cluster.mjs'
 import { pickPort } from '../../support/ports.mjs'
@@ -48,10 +51,13 @@ export class Instances {
   all = []
   #project
   #env
+  #balsactl
   #turn = 0
+  #hasCluster = false
 
   constructor(project, redisUrl) {
     this.#project = project
+    this.#balsactl = join(dirname(createRequire(join(project.cwd, 'package.json')).resolve('balsa/package.json')), '../.bin/balsactl')
     this.#env = { REDIS_URL: redisUrl, BALSA_SECRET: 'b'.repeat(32), SESSION_SECRET: 's'.repeat(32) }
   }
 
@@ -85,6 +91,7 @@ export class Instances {
     for (const instance of this.all.slice(0, count)) {
       await this.stop(instance)
       await this.#launch(instance, stores)
+      if (stores === 'redis' && (this.#hasCluster || instance === this.all.at(-1))) await this.#awaitMembers(instance)
       await afterEach()
     }
     this.stores = stores
@@ -116,8 +123,21 @@ export class Instances {
     assert.equal(code.ended, 0, instance.program.err)
   }
 
+  /** Adds what the instances have written to stderr to an error. */
+  explain(cause) {
+    const errors = this.all.map(({ name, program }) => `${name}: ${program?.err}`)
+    return new Error([inspect(cause), ...errors].join('\n'), { cause })
+  }
+
   kill() {
     return Promise.all(this.all.map(({ program }) => program?.end('SIGKILL')))
+  }
+
+  async #awaitMembers({ name }) {
+    const command = [this.#balsactl, '--endpoints', `peer://${this.members[name]}`, 'member', 'list', '-o', 'json']
+    const areHealthy = (text) => JSON.parse(text).members.filter(({ healthy, role }) => healthy && role !== 'learner').length === 3
+    const probe = () => this.#project.run(command, this.#env).then(areHealthy, () => false)
+    this.#hasCluster = await until(probe, { what: 'three healthy members', timeoutMs: 120_000 })
   }
 
   async #launch(instance, stores) {

@@ -135,6 +135,8 @@ export async function moving(setup) {
     await valkey.close()
     store = await instances.connect(library('balsa'))
     await checkTheEnd(project, { instances, load }, store)
+  } catch (error) {
+    throw instances.explain(error)
   } finally {
     await load.stop()
     await Promise.all([store?.close(), bull.close()])
