@@ -69,7 +69,9 @@ export class Load {
   }
 
   async #visit() {
-    for (let round = 0; this.#isRunning; round++) {
+    let isOdd = false
+    while (this.#isRunning) {
+      isOdd = !isOdd
       const session = await this.#login(true)
       for (let page = 0; page < 5; page++) {
         await this.#add(session)
@@ -79,9 +81,9 @@ export class Load {
         await sleep(PAUSE_MS)
       }
       const id = `due${++this.#lastId}`
-      await this.#get(`/mail/${id}/${round % 2 ? 2000 : 0}`)
+      await this.#get(`/mail/${id}/${isOdd ? 2000 : 0}`)
       this.dueJobs.push(id)
-      if (round % 2) await this.#logout(session, '/logout')
+      if (isOdd) await this.#logout(session, '/logout')
       session.isBusy = false
     }
   }
