@@ -39,7 +39,7 @@ export class Load {
   }
 
   throwIfFailed() {
-    if (this.#failure) throw this.#failure
+    assert.ifError(this.#failure)
   }
 
   /**
