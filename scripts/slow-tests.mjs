@@ -3,6 +3,7 @@
 
 /** Unit test files and folders that take several seconds each. `npm run test:full` runs these, and `npm test` all others. */
 export const SLOW_TESTS = [
+  'packages/balsa/src/adapters/session-crashes.test.ts',
   'packages/balsa/src/adapters/socket-io/adapter.test.ts',
   'packages/balsa/src/call-order.test.ts',
   'packages/balsa/src/cli/commands/data.test.ts',

@@ -84,25 +84,26 @@ test('runs the examples of socket-io.md', async (t) => {
   assert.equal(await store.stopped, null)
 })
 
-test('runs the examples of adapters.md', async (t) => {
+test('runs the examples of adapters.md and rate-limits.md', async (t) => {
   const { api } = await library(t)
   const [store, secret] = [await api.openStore({ dataDir: newDirectory() }), 's'.repeat(32)]
   const { express, fastify } = await evaluate(`export const [express, fastify] = [require('express'), require('fastify')()]`)
   const app = express()
   const httpServer = createServer(app)
   await evaluate(codeOf('docs/adapters.md#a-fixed-lifetime', 'js'), { store, secret, app })
-  for (const code of [codeOf('docs/adapters.md#sessions', 'js'), codeOf('docs/adapters.md#rate-limits', 'js')])
+  for (const code of [codeOf('docs/adapters.md#sessions', 'js'), codeOf('docs/rate-limits.md', 'js')])
     await evaluate(code, { store, secret, app, fastify })
   await evaluate(`${codeOf('docs/adapters.md#history-and-backups', 'js')}\nawait store.close()`, { dataDir: newDirectory() })
   t.after(() => httpServer.close())
-  app.get(['/', '/admin'], (/** @type {any} */ request, /** @type {any} */ response) => response.json((request.session.user = 'ann')))
+  app.get(['/', '/admin', '/api'], (/** @type {any} */ request, /** @type {any} */ response) => response.json((request.session.user = 'ann')))
   fastify.get('/', (/** @type {any} */ request) => (request.session.user = 'bob'))
   await once(httpServer.listen(0, '127.0.0.1'), 'listening')
   const { port } = /** @type {import('node:net').AddressInfo} */ (httpServer.address())
-  for (const path of ['/', '/admin']) await (await fetch(`http://127.0.0.1:${port}${path}`, { headers: { connection: 'close' } })).text()
+  for (const path of ['/', '/admin', '/api'])
+    await (await fetch(`http://127.0.0.1:${port}${path}`, { headers: { connection: 'close' } })).text()
   await fastify.inject('/')
   const countOf = async (/** @type {string} */ prefix) => (await store.range({ prefix })).count
-  assert.deepEqual(await Promise.all(['sessions/', 'rate-limit/127', 'rate-limit/global'].map(countOf)), [2, 1, 1])
+  assert.deepEqual(await Promise.all(['sessions/', 'rate-limit/127', 'rate-limit/global', 'api/127'].map(countOf)), [3, 1, 1, 1])
   assert.equal(await countOf('admin-sessions/'), 1)
 })
 

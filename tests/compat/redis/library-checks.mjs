@@ -32,10 +32,10 @@ async function listening(app) {
   return server
 }
 
-async function minutesLeft(prefix) {
+async function minutesLeft(prefix, slackMs = 0) {
   const store = await stores[0]
   const entries = await Promise.all((await store.range({ prefix })).entries.map(({ key }) => store.getWithTtl(key)))
-  return new Set(entries.map(({ remainingMs }) => Math.ceil(remainingMs / MINUTE_MS)).filter(Number.isFinite))
+  return new Set(entries.map(({ remainingMs }) => Math.ceil((remainingMs - slackMs) / MINUTE_MS)).filter(Number.isFinite))
 }
 
 /** Each path allows two requests, in a window of its own. */
@@ -53,7 +53,7 @@ async function checkSessions(visit) {
   for (let round = 0; round < 20; round++) {
     await visit('/login')
     assert.equal(await (await visit('/user')).text(), 'ann')
-    assert.deepEqual(await minutesLeft('sessions/'), new Set([10]))
+    assert.deepEqual(await minutesLeft('sessions/', (10 * MINUTE_MS) / 100), new Set([10]))
     await visit('/logout')
     assert.equal(await (await visit('/user')).text(), 'nobody')
   }
