@@ -95,7 +95,9 @@ test('runs the examples of adapters.md and rate-limits.md', async (t) => {
     await evaluate(code, { store, secret, app, fastify })
   await evaluate(`${codeOf('docs/adapters.md#history-and-backups', 'js')}\nawait store.close()`, { dataDir: newDirectory() })
   t.after(() => httpServer.close())
-  app.get(['/', '/admin', '/api'], (/** @type {any} */ request, /** @type {any} */ response) => response.json((request.session.user = 'ann')))
+  app.get(['/', '/admin', '/api'], (/** @type {any} */ request, /** @type {any} */ response) =>
+    response.json((request.session.user = 'ann')),
+  )
   fastify.get('/', (/** @type {any} */ request) => (request.session.user = 'bob'))
   await once(httpServer.listen(0, '127.0.0.1'), 'listening')
   const { port } = /** @type {import('node:net').AddressInfo} */ (httpServer.address())

@@ -15,16 +15,14 @@ const expected = fc.oneof(
   fc.record({ modRevision: natural, value: fc.option(bytes) }),
   fc.record({ modRevision: fc.constant(null), value: bytes }),
 )
-const dependentStamp = fc
-  .tuple(stamp, fc.subarray(['dependsOn', 'follows'], { minLength: 1 }), natural)
-  .map(
-    ([one, fields, number]) =>
-      one && {
-        ...one,
-        isOrdered: true,
-        ...Object.fromEntries(fields.map((name, at) => [name, Math.floor(number / (at + 1)) % one.sequence])),
-      },
-  )
+const dependentStamp = fc.tuple(stamp, fc.subarray(['dependsOn', 'follows'], { minLength: 1 }), natural).map(
+  ([one, fields, number]) =>
+    one && {
+      ...one,
+      isOrdered: true,
+      ...Object.fromEntries(fields.map((name, at) => [name, Math.floor(number / (at + 1)) % one.sequence])),
+    },
+)
 
 const plain: fc.Arbitrary<Command> = fc.oneof(
   fc.record({ type: fc.constant('openSession' as const), ttlMs: natural, clientNonce: fc.uint8Array({ minLength: 16, maxLength: 16 }) }),
