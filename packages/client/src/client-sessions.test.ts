@@ -210,7 +210,7 @@ describe('a client under load', () => {
 describe('a full disk', () => {
   const refuse = new BalsaError('NO_SPACE', 'the disk is full')
 
-  /** Creates a cluster whose leader refuses puts with NO_SPACE for `fullMs`, and serves all other requests. */
+  /** Creates a cluster whose leader refuses puts and transactions with NO_SPACE for `fullMs`, and serves all other requests. */
   async function filled(version: number, fullMs: number) {
     const cluster = new ScriptedCluster()
     cluster.raiseVersion(version)
@@ -218,7 +218,7 @@ describe('a full disk', () => {
     await cluster.settle(client.put('old', 'v'))
     const lease = await cluster.settle(client.grantLease(60_000))
     const untilMs = cluster.clock.now() + fullMs
-    cluster.member('a:1').script = (request) => (kindOf(request) === 'put' && cluster.clock.now() < untilMs ? { refuse } : 'serve')
+    cluster.member('a:1').script = (request) => (/put|txn/.test(kindOf(request)) && cluster.clock.now() < untilMs ? { refuse } : 'serve')
     return { cluster, client, lease }
   }
 
@@ -231,6 +231,20 @@ describe('a full disk', () => {
     await cluster.settle(Promise.all([deleted, revoked]))
     expect(new Set(await cluster.settle(Promise.all([...first, ...second])))).toEqual(new Set(['NO_SPACE']))
     expect([cluster.value('old'), cluster.value('new')]).toEqual([null, null])
+  })
+
+  it.each([6, 7])('does not keep them waiting behind updates either (version %i)', async (version) => {
+    const { cluster, client, lease } = await filled(version, Infinity)
+    const pair = () => [client.update('old', () => 'a'), client.put('old', 'b')]
+    const codes = [...pair(), ...pair(), ...pair()].map((call) => call.catch((error: BalsaError) => error.code))
+    await cluster.settle(Promise.all([client.delete('old'), client.revokeLease(lease.id)]))
+    expect([new Set(await cluster.settle(Promise.all(codes))), cluster.value('old')]).toEqual([new Set(['NO_SPACE']), null])
+  })
+
+  it('keeps retrying an update if only puts wait for it', async () => {
+    const { cluster, client } = await filled(7, 6000)
+    await cluster.settle(Promise.all([client.update('new', () => '1'), client.put('new', '2')]))
+    expect(cluster.value('new')).toBe('2')
   })
 
   it('fails no put if NO_SPACE lasts only as long as a leadership transfer', async () => {

@@ -122,7 +122,8 @@ export class CallQueue {
       onOpen: () => this.#pump(),
       onFailed: (error) => this.#refuseWaitingWrites(error),
     })
-    this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight)
+    const heldWrites = (): Draft[] => this.#held.keys().flatMap(({ ticket }) => ticket?.held?.draft ?? [])
+    this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight, heldWrites)
     this.#lines = [this.#writes, this.#reads, this.#batches, this.#renewals]
     this.#gets = new GetBatcher(environment, (request, given, resolve, reject) => {
       this.#batches.waiting.add(new Call(environment, this.#owner, false, given, resolve, reject), { request, bytes: 0 })

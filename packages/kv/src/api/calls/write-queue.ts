@@ -63,6 +63,7 @@ type Keeper = Pick<SessionKeeper, 'now' | 'need' | 'needNone' | 'lastError'>
 export class WriteQueue {
   readonly #environment: CallEnvironment
   readonly #keeper: Keeper
+  readonly #laterWrites: () => readonly Draft[]
   readonly #window: WriteWindow
   readonly #series: PutSeries
   readonly #waiting: Line<Call, Write>
@@ -81,7 +82,9 @@ export class WriteQueue {
   /** When the first and the latest of the current series of NO_SPACE refusals arrived. */
   #fullDisk: { readonly sinceMs: number; heardMs: number } | null = null
 
-  constructor(environment: CallEnvironment, keeper: Keeper, maxInFlight: number) {
+  /** `laterWrites` returns the writes that wait for their turn, and will then be added. */
+  constructor(environment: CallEnvironment, keeper: Keeper, maxInFlight: number, laterWrites: () => readonly Draft[]) {
+    this.#laterWrites = laterWrites
     this.#environment = environment
     this.#keeper = keeper
     this.#window = new WriteWindow(environment.clock, maxInFlight)
@@ -209,10 +212,13 @@ export class WriteQueue {
     const ahead: Call[] = []
     for (const writes of [this.#inFlight, this.#waiting]) {
       for (const call of writes.keys()) {
-        if (addsData((writes.get(call) as Write).draft)) ahead.push(call)
-        else for (const refused of ahead.splice(0)) refused.fail(refusal)
+        const { draft, stage } = writes.get(call) as Write
+        if (!addsData(draft)) for (const refused of ahead.splice(0)) refused.fail(refusal)
+        // A write that awaits its response is left until it has been refused too, or its outcome would be unknown.
+        else if (stage !== 'sent') ahead.push(call)
       }
     }
+    if (!this.#laterWrites().every(addsData)) for (const refused of ahead) refused.fail(refusal)
   }
 
   #sortWaiting(): void {
