@@ -215,6 +215,16 @@ it('a lock is released after an earlier update with its fence', async () => {
   expect(await read()).toBe('a')
 })
 
+it("the lease of a fence's key is revoked after an earlier update with that fence", async () => {
+  const { store, clock, read } = await setup()
+  const { id } = await clock.settled(store.grantLease(60_000))
+  const { revision } = await clock.settled(store.put('f', '', { lease: id }))
+  const fence = { key: new TextEncoder().encode('f'), createRevision: revision }
+  const updates = [1, 2].map(() => store.update('k', (entry) => `${entry?.version}`, { fence }))
+  await clock.settled(Promise.all([...updates, store.revokeLease(id)]))
+  expect([await read(), await read('f')]).toEqual(['1', undefined])
+})
+
 it('an increment that the stored value refuses is not applied after a later put', async () => {
   const { store, clock, read } = await setup()
   const [, code] = await clock.settled(Promise.all([store.put('k', 'text'), codeOf(store.increment('k')), store.put('k', '5')]))

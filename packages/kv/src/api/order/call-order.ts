@@ -19,7 +19,7 @@
 import type { Clock } from '@balsa/raft'
 import { hasTimedOut, Line } from '@balsa/raft/internal'
 import { ChainLink } from '../calls/chain-link.js'
-import { type Footprint, leaseName, soleKeyOf } from './footprint.js'
+import { ALL_KEYS, type Footprint, leaseName, soleKeyOf } from './footprint.js'
 import { itemBefore, removeFrom } from './key-index.js'
 import { PendingUpdates } from './pending-updates.js'
 import { PendingWrites } from './pending-writes.js'
@@ -197,7 +197,8 @@ export class CallOrder {
     const { updates } = this
     if (updates.isEmpty) return undefined
     const { reads, writes, revokes } = write.footprint
-    if (revokes !== undefined) return updates.onLease(write, revokes)
+    // An update does not read the key of its fence, so that key may have any lease.
+    if (revokes !== undefined) return updates.onLease(write, revokes) ?? updates.fencedBy(write, ALL_KEYS)
     return updates.fencedBy(write, writes) ?? updates.changing(write, [...reads, ...writes])
   }
 
