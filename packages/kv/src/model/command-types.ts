@@ -15,8 +15,8 @@ export interface WriteStamp {
   /** If true, the write is refused with OUT_OF_ORDER until the previous sequence number has a result or is below `firstUnanswered`. */
   readonly isOrdered?: boolean
   /**
-   * Only for an ordered write: an earlier sequence number. The write is *skipped*, with the refusal COMPARE_FAILED, unless the session holds
-   * a result for that number, of a transaction whose conditions held. No write has the number 0.
+   * Only for an ordered write: an earlier sequence number. The write is *skipped*, with the refusal COMPARE_FAILED, unless the session
+   * holds a result for that number, of a transaction whose conditions held. No write has the number 0.
    */
   readonly dependsOn?: number
   /** Like `dependsOn`, but any result will do, except that of a write which was skipped. */

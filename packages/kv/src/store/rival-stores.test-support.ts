@@ -20,10 +20,11 @@ export async function rivalStores(options: { maxCalls?: number; deadlineMs?: num
   const sleep = (ms: number) => new Promise<void>((resolve) => clock.setTimer(ms, resolve))
   const hidden = new Set<string>()
   const queries: string[] = []
+  const proposals: Uint8Array[] = []
   const open = (delayMs: number) =>
     new EmbeddedStore(
       {
-        propose: async (command) => (await sleep(delayMs), { result: apply(command) }),
+        propose: async (command) => (proposals.push(command), await sleep(delayMs), { result: apply(command) }),
         watches: machine.watches,
         async readWithAge(query) {
           await sleep(delayMs)
@@ -40,5 +41,5 @@ export async function rivalStores(options: { maxCalls?: number; deadlineMs?: num
   await clock.settled(Promise.all([store.put('warm', ''), rival.put('warm', '')]))
 
   const read = async (key = 'k') => (await clock.settled(rival.get(key)))?.text()
-  return { clock, store, rival, read, sleep, hidden, queries }
+  return { clock, store, rival, read, sleep, hidden, queries, proposals }
 }

@@ -1,16 +1,9 @@
 import { BalsaError } from '@balsa/raft'
-import type { WriteCommand } from '../../model/command.js'
 import type { CommandResult } from '../../model/result.js'
 import type { CallOrder } from '../order/call-order.js'
 import type { CallOptions } from '../store-types.js'
 import type { CallName } from './call-options.js'
-
-/** A write command before it is given its session and sequence number. */
-export type Draft = WriteCommand & {
-  readonly stamp: null
-  /** For a put with a TTL: it may be sent in a series (put-series.ts). */
-  readonly sharesEntry?: boolean
-}
+import type { Draft } from './draft.js'
 
 /** Sends raw commands, for calls that need one command on a current cluster but several requests on an older cluster or etcd. */
 export interface Commands {

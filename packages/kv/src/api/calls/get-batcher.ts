@@ -5,7 +5,7 @@ import { type CallOptions, KeyValue } from '../store-types.js'
 import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreRequest } from './backend.js'
 import type { CallEnvironment } from './call.js'
-import type { Draft } from './commands.js'
+import type { Draft } from './draft.js'
 import { valueOf } from './results.js'
 
 interface Get {

@@ -14,7 +14,7 @@ import { refusalError } from '../../model/refusal-error.js'
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { CallEnvironment, Sender } from './call.js'
 import type { ClientSession } from './client-session.js'
-import type { Draft } from './commands.js'
+import type { Draft } from './draft.js'
 
 /** The option that lets a put with a TTL be sent in a series. Registered, because a bundler may give an adapter its own copy. */
 export const SHARES_ENTRY: unique symbol = Symbol.for('balsa.sharesEntry')

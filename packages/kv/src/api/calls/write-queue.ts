@@ -22,7 +22,7 @@ import { MAX_SESSION_RESULTS } from '../../model/limits.js'
 import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
 import type { ClientSession } from './client-session.js'
-import type { Draft } from './commands.js'
+import type { Draft } from './draft.js'
 import { PutSeries } from './put-series.js'
 import type { SessionKeeper } from './session-keeper.js'
 

@@ -6,6 +6,9 @@ import { MAX_ROUND_SIZE } from './round-limits.js'
 import type { WaitingUpdate } from './waiting-update.js'
 import { type Effect, effectOn } from './write-effects.js'
 
+/** All held writes before an update are sent early, whatever their keys, and a conflict repeats them. With more, a new round is cheaper. */
+const MAX_WRITES_BETWEEN = 128
+
 /** A plain write that changes or reads one of an update's keys, after the update before it on that key. */
 export interface WriteAhead {
   readonly ticket: Ticket
@@ -31,6 +34,8 @@ export function planRound(order: CallOrder, first: WaitingUpdate, size: number):
     if (waiting.round !== null || keys.size > MAX_ROUND_SIZE || !order.waitsOnlyFor(ticket, tickets)) break
     const writes = writesAhead(order, waiting)
     if (writes === null) break
+    const previous = (steps.at(-1) as RoundStep).waiting.ticket
+    if (writes.length > 0 && order.unsentBetween(previous, ticket) > MAX_WRITES_BETWEEN) break
     steps.push({ waiting, writes })
     tickets.add(ticket)
   }

@@ -100,7 +100,7 @@ export class Round implements RoundControl {
     return !this.#isOver && !waiting.isSettled
   }
 
-  /** Resolves to the steps that can use what it has read. The others must first wait for the revocations of the leases that it has found. */
+  /** Resolves to the steps that can use what it has read. The others must first wait for any revocation of a lease that it has found. */
   async #read(): Promise<readonly RoundStep[]> {
     const { clock, commands } = this.#environment
     const startMs = clock.now()

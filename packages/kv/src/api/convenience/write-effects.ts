@@ -3,7 +3,7 @@ import { type ByteString, keyToString } from '../../backend/byte-string.js'
 import { parseCounter } from '../../model/counter.js'
 import { boundsOf, isIn } from '../../model/key-range.js'
 import type { Compare, Txn, TxnOperation } from '../../model/txn.js'
-import type { Draft } from '../calls/commands.js'
+import type { Draft } from '../calls/draft.js'
 import { toBytes } from '../calls/selection.js'
 
 /** Null stands for a missing key. */

@@ -134,6 +134,16 @@ describe('updates and plain writes in turn', () => {
     expect([codes[0], codes[3], await read()]).toEqual(['FENCED', 'ABORTED', 'bce'])
   })
 
+  it('do not make a conflict repeat a long run of other writes', async () => {
+    const { store, rival, clock, proposals } = await setup()
+    clock.setTimer(1.5 * ROUND_TRIP_MS, () => void rival.put('k', '0'))
+    const [add, before] = [() => store.json<number>().update('k', addOne), proposals.length]
+    const calls = [add(), store.put('k', '1'), ...times(200, (at) => [store.put(`other/${at}`, '')]), store.put('k', '2'), add()]
+    await clock.settled(Promise.all(calls))
+    // The rival's put, and the first update's second attempt.
+    expect(proposals.length - before).toBe(calls.length + 2)
+  })
+
   it('give a function that changes nothing the stored entry', async () => {
     const { store, clock } = await setup()
     const [, { revision }, entry] = await clock.settled(

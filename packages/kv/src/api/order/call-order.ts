@@ -10,8 +10,8 @@
  * - Writes and updates wait until all earlier watches have started.
  *
  * By these rules alone, a key that gets updates and writes in turn would change once per round trip at best. So a round of updates can ask
- * for the writes among them to be *sent early*, when the writes that they wait for are only in flight. The cluster skips such a write if one
- * of those fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
+ * for the writes among them to be *sent early*, when the writes that they wait for are only in flight. The cluster skips such a write if
+ * one of those fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
  *
  * A call waits only for earlier calls, so they cannot deadlock. But an update's function may await a later call. Reads and writes therefore
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
@@ -20,7 +20,7 @@ import type { Clock } from '@balsa/raft'
 import { hasTimedOut, Line } from '@balsa/raft/internal'
 import { ChainLink } from '../calls/chain-link.js'
 import { ALL_KEYS, type Footprint, leaseName, soleKeyOf } from './footprint.js'
-import { itemBefore, removeFrom } from './key-index.js'
+import { countBefore, itemBefore, removeFrom } from './key-index.js'
 import { PendingUpdates } from './pending-updates.js'
 import { PendingWrites } from './pending-writes.js'
 import { type CallKind, Ticket } from './ticket.js'
@@ -98,6 +98,11 @@ export class CallOrder {
   /** Returns the last write up to `write` that counts as not sent. */
   unsentUpTo(write: Ticket): Ticket | undefined {
     return itemBefore(this.#unsent, { id: write.id + 1 })
+  }
+
+  /** How many writes between two calls count as not sent. */
+  unsentBetween(earlier: Ticket, later: Ticket): number {
+    return countBefore(this.#unsent, later.id) - countBefore(this.#unsent, earlier.id)
   }
 
   /** Lets the writes up to `write` be sent early. */

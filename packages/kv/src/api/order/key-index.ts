@@ -101,7 +101,7 @@ function drop<Item extends Numbered>(lists: Lists<Item>, name: string, item: Ite
 }
 
 /** How many of the items, which are in call order, have a lower id. */
-function countBefore(items: readonly Numbered[], id: number): number {
+export function countBefore(items: readonly Numbered[], id: number): number {
   let [low, high] = [0, items.length]
   while (low < high) {
     const middle = (low + high) >>> 1

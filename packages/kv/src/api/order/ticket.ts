@@ -1,6 +1,6 @@
 import type { Line, PendingCall } from '@balsa/raft/internal'
 import type { ChainLink } from '../calls/chain-link.js'
-import type { Draft } from '../calls/commands.js'
+import type { Draft } from '../calls/draft.js'
 import type { Footprint } from './footprint.js'
 
 /** A `write` is one command. An `update` reads first, and may need several attempts. */

@@ -1,0 +1,8 @@
+import type { WriteCommand } from '../../model/command.js'
+
+/** A write command before it is given its session and sequence number. */
+export type Draft = WriteCommand & {
+  readonly stamp: null
+  /** For a put with a TTL: it may be sent in a series (put-series.ts). */
+  readonly sharesEntry?: boolean
+}
