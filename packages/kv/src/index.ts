@@ -26,7 +26,7 @@ export type {
   UpdateTransaction,
   WindowOptions,
   WithTtl,
-} from './api/convenience/types.js'
+} from './api/store.js'
 export type { JsonInput, JsonOf } from './model/json.js'
 export type { JsonEvent, StartWatchOptions, Watch } from './api/store-types.js'
 export type {

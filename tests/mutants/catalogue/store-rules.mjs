@@ -90,7 +90,7 @@ export const storeRules = [
   {
     key: 'Q1',
     title: 'an update that saw a predicted value is written although the key has another',
-    patches: [['kv/api/convenience/update-attempt', '{ key, value: seen.predicted }', "{ key, is: '>', modRevision: 0 }"]],
+    patches: [['kv/api/updates/update-attempt', '{ key, value: seen.predicted }', "{ key, is: '>', modRevision: 0 }"]],
     swarm: ['store'],
   },
   {

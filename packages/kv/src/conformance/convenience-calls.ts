@@ -1,4 +1,4 @@
-import type { Namespace, Store, WindowOptions } from '../api/convenience/types.js'
+import type { Namespace, Store, WindowOptions } from '../api/store.js'
 import { keyText, type WatchEvent } from '../api/store-types.js'
 import { all, equal, refuses } from './store-assertions.js'
 

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { expect, expectTypeOf, it } from 'vitest'
 import { currentLog, LinkedStore } from '../libraries/mirror/linked-store.test-support.js'
-import type { JsonStore, Store } from '../api/convenience/types.js'
+import type { JsonStore, Store } from '../api/store.js'
 
 async function withStore(body: (store: Store) => Promise<void>): Promise<void> {
   const log = currentLog()

@@ -36,13 +36,13 @@ import type {
 } from '../api/store-types.js'
 import { Coordinator } from '../libraries/coordination/coordinator.js'
 import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../libraries/coordination/types.js'
-import type { ConvenienceEnvironment } from '../api/convenience/budget.js'
-import { expiringPut, expiringTransaction, touch } from '../api/convenience/expiring-put.js'
+import type { ConvenienceEnvironment } from '../api/calls/budget.js'
+import { expiringPut, expiringTransaction, touch } from '../api/expiry/expiring-put.js'
 import { channelOf } from '../libraries/channels/channel.js'
-import { Counters } from '../api/convenience/counters.js'
-import { getWithTtl } from '../api/convenience/time-left.js'
-import { getMany } from '../api/convenience/get-many.js'
-import { jsonStore } from '../api/convenience/json-store.js'
+import { Counters } from '../api/updates/counters.js'
+import { getWithTtl } from '../api/expiry/time-left.js'
+import { getMany } from '../api/calls/get-many.js'
+import { jsonStore } from '../api/views/json-store.js'
 import { type CloseTask, withAdapterLink } from './adapter-link.js'
 import { namespaceOf } from './namespace.js'
 import type {
@@ -58,9 +58,9 @@ import type {
   Updater,
   WindowOptions,
   WithTtl,
-} from '../api/convenience/types.js'
+} from '../api/store.js'
 import { IN_TURN, ordered, type Ordering } from '../api/order/order-option.js'
-import { Updates } from '../api/convenience/updates.js'
+import { Updates } from '../api/updates/updates.js'
 import { JobService } from '../libraries/jobs/job-service.js'
 import type { Jobs } from '../libraries/jobs/types.js'
 import { Mirrors } from '../libraries/mirror/mirrors.js'
@@ -105,11 +105,11 @@ import {
 import type { SessionStoreOptions } from '../api/calls/store-options.js'
 import type { WatchCall } from '../api/calls/watch-call.js'
 import { StoreWatches } from '../api/calls/watches.js'
-import { toWatch } from '../api/convenience/map-iterable.js'
+import { toWatch } from '../api/views/map-iterable.js'
 import { CallQueue, type Reject, type Resolve } from '../api/calls/call-queue.js'
 import type { IfJsonChanges } from '../model/json.js'
 import { Suspensions } from '../scheduling/suspensions.js'
-import type { EntriesUpdater } from '../api/convenience/update-attempt.js'
+import type { EntriesUpdater } from '../api/updates/update-attempt.js'
 
 export type { SessionStoreOptions }
 

@@ -3,7 +3,7 @@ import process from 'node:process'
 import { type BalsaError, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { ROUND_TRIP_MS, rivalStores } from '../../store/rival-stores.test-support.js'
-import type { Store } from '../convenience/types.js'
+import type { Store } from '../store.js'
 
 const never = (): Promise<never> => new Promise(() => undefined)
 const codeOf = (call: Promise<unknown>): Promise<unknown> => call.then(String, ({ code }: BalsaError) => code)

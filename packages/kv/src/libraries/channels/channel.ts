@@ -10,11 +10,11 @@ import { SHARES_ENTRY } from '../../api/calls/put-series.js'
 import { invalid, toKey } from '../../api/calls/selection.js'
 import { unexpectedResponse } from '../../api/calls/transactions.js'
 import type { PutOptions, WatchEvent } from '../../api/store-types.js'
-import { hasCode } from '../../api/convenience/budget.js'
-import { CHANNEL_PREFIX } from '../../api/convenience/internal-keys.js'
-import { checkReadable } from '../../api/convenience/json-store.js'
-import { mapWatch, toWatch } from '../../api/convenience/map-iterable.js'
-import type { Channel, Namespace } from '../../api/convenience/types.js'
+import { hasCode } from '../../api/calls/budget.js'
+import { CHANNEL_PREFIX } from '../../api/views/internal-keys.js'
+import { checkReadable } from '../../api/views/json-store.js'
+import { mapWatch, toWatch } from '../../api/views/map-iterable.js'
+import type { Channel, Namespace } from '../../api/store.js'
 
 /** The options of the put that publishes a message. The TTL is the shortest that every cluster version and etcd grant. */
 export const AS_MESSAGE: PutOptions = Object.assign({ ttlMs: 1000 }, { [SHARES_ENTRY]: true })

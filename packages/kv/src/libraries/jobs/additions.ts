@@ -1,5 +1,5 @@
 import type { ProposalLine } from '@balsa/raft/internal'
-import { Budget } from '../../api/convenience/budget.js'
+import { Budget } from '../../api/calls/budget.js'
 import type { BatchResult } from './batcher.js'
 import type { JobEnvironment } from './environment.js'
 import { groupOf, holderPath, type Layout, when } from './layout.js'

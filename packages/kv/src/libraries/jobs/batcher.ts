@@ -1,5 +1,5 @@
 import { BalsaError, type Clock } from '@balsa/raft'
-import { hasCode } from '../../api/convenience/budget.js'
+import { hasCode } from '../../api/calls/budget.js'
 import type { KeyValueStore } from '../../api/key-value-store.js'
 import type { Condition, Operation, OperationResult, TransactionResult } from '../../api/store-types.js'
 import { resultsIn, when } from './layout.js'

@@ -1,6 +1,6 @@
 import { BalsaError, type Clock, type Random, type Timer } from '@balsa/raft'
 import { Waiting } from '../../api/calls/waiting.js'
-import { hasCode } from '../../api/convenience/budget.js'
+import { hasCode } from '../../api/calls/budget.js'
 import type { KeyValueStore } from '../../api/key-value-store.js'
 import { Batcher } from './batcher.js'
 import { SharedLeases } from './leases.js'

@@ -1,4 +1,4 @@
-import { hasCode } from '../../api/convenience/budget.js'
+import { hasCode } from '../../api/calls/budget.js'
 import type { KeyValue, Operation } from '../../api/store-types.js'
 import type { JobEnvironment } from './environment.js'
 import { endOf, entriesIn, groupOf, type JobRecord, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'

@@ -25,7 +25,7 @@
  * The one with the lowest name is valid, and workers drop the others.
  */
 import { toBytes } from '../../api/calls/selection.js'
-import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
+import type { KeyPrefix } from '../../api/views/key-prefix.js'
 import type { BytesLike, Condition, KeyValue, Operation, OperationResult, Selection } from '../../api/store-types.js'
 
 export const ROOT = '_jobs/1/'

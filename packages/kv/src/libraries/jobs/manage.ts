@@ -1,6 +1,6 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
 import { invalid } from '../../api/calls/selection.js'
-import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
+import type { KeyPrefix } from '../../api/views/key-prefix.js'
 import type { BytesLike, KeyValue, Operation, OperationResult, Selection, Transaction, TransactionOutcome } from '../../api/store-types.js'
 import { deadInfo, infoOf } from './job-info.js'
 import {

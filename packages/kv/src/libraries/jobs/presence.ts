@@ -1,5 +1,5 @@
 import { BalsaError, type Timer } from '@balsa/raft'
-import { hasCode } from '../../api/convenience/budget.js'
+import { hasCode } from '../../api/calls/budget.js'
 import type { Condition, Operation } from '../../api/store-types.js'
 import { settledWithin } from '../../api/calls/waiting.js'
 import { isFinal, isTransient, type JobEnvironment } from './environment.js'

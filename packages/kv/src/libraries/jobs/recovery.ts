@@ -1,5 +1,5 @@
 /** Requeues claimed tokens that no worker is running. */
-import { hasCode } from '../../api/convenience/budget.js'
+import { hasCode } from '../../api/calls/budget.js'
 import { groupOf, type Token, type TokenEntry, when } from './layout.js'
 import { ifHeld, park } from './moves.js'
 import { afterCrash, type RunContext } from './run.js'

@@ -1,6 +1,6 @@
 import { BalsaError, invariant, type Timer } from '@balsa/raft'
 import { settledWithin } from '../../api/calls/waiting.js'
-import { hasCode } from '../../api/convenience/budget.js'
+import { hasCode } from '../../api/calls/budget.js'
 import type { Condition, Operation, OperationResult } from '../../api/store-types.js'
 import type { BatchResult } from './batcher.js'
 import { type JobEnvironment, MAX_BACKOFF_MS } from './environment.js'

@@ -4,7 +4,7 @@ import { keyToString } from '../../backend/byte-string.js'
 import type { KeyValue } from '../../api/store-types.js'
 import type { KeyTtl, KeyTtls } from './key-ttls.js'
 import type { MirrorChange } from './types.js'
-import { isInternal } from '../../api/convenience/internal-keys.js'
+import { isInternal } from '../../api/views/internal-keys.js'
 
 /** The approximate heap overhead of one entry, excluding its key and value. */
 const ENTRY_BYTES = 500

@@ -1,6 +1,6 @@
 import type { Clock } from '@balsa/raft'
 import type { WatchCall } from '../../api/calls/watch-call.js'
-import type { ConvenienceEnvironment } from '../../api/convenience/budget.js'
+import type { ConvenienceEnvironment } from '../../api/calls/budget.js'
 import type { CallOptions, Selection, WatchOptions } from '../../api/store-types.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { Suspensions } from '../../scheduling/suspensions.js'

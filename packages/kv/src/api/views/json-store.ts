@@ -2,12 +2,12 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import { unexpectedResponse } from '../calls/transactions.js'
 import { type JsonEvent, keyText, type KeyValue, type WatchEvent, type WatchOptions } from '../store-types.js'
 import { mapIterable, mapWatch } from './map-iterable.js'
-import { andThen, mapAll } from './maybe-promise.js'
-import type { JsonStore, ManyUpdater, Namespace, UpdateOptions } from './types.js'
+import { andThen, mapAll } from '../calls/maybe-promise.js'
+import type { JsonStore, ManyUpdater, Namespace, UpdateOptions } from '../store.js'
 import { stringify } from '../../model/json.js'
 import { isInternal } from './internal-keys.js'
 import { pageOfValues, valueEntries } from './value-listing.js'
-import { checkUpdater, type EntriesUpdater } from './update-attempt.js'
+import { checkUpdater, type EntriesUpdater } from '../updates/update-attempt.js'
 
 const ALL = { prefix: '' }
 

@@ -1,5 +1,5 @@
-import type { Jobs } from '../../libraries/jobs/types.js'
-import type { KeyValueStore } from '../key-value-store.js'
+import type { Jobs } from '../libraries/jobs/types.js'
+import type { KeyValueStore } from './key-value-store.js'
 import type {
   BytesLike,
   CallOptions,
@@ -17,9 +17,9 @@ import type {
   WatchEvent,
   WatchOptions,
   WriteOptions,
-} from '../store-types.js'
-import type { JsonMirror, Mirror, MirrorOptions } from '../../libraries/mirror/types.js'
-import type { IfJsonChanges, JsonInput, JsonOf } from '../../model/json.js'
+} from './store-types.js'
+import type { JsonMirror, Mirror, MirrorOptions } from '../libraries/mirror/types.js'
+import type { IfJsonChanges, JsonInput, JsonOf } from '../model/json.js'
 
 /** Options of {@link Store.increment}. */
 export interface IncrementOptions extends CallOptions {

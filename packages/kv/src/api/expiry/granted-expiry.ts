@@ -7,7 +7,7 @@ import { NO_KEYS, txnFootprint } from '../order/footprint.js'
 import { ordered, type Ordering } from '../order/order-option.js'
 import type { Ticket } from '../order/ticket.js'
 import { turnOf } from '../order/turn-of.js'
-import { type Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
+import { type Budget, type ConvenienceEnvironment, hasCode } from '../calls/budget.js'
 
 /** A put with a TTL above this revokes the key's previous lease. Otherwise a key that is rewritten often would pile up empty leases. */
 const MAX_ORPHAN_TTL_MS = 60_000

@@ -6,11 +6,11 @@ import { describeValue, invalid, toBytes, toKey, toNumber } from '../calls/selec
 import { unexpectedResponse } from '../calls/transactions.js'
 import { ordered } from '../order/order-option.js'
 import { type BytesLike, type Condition, type Fence, KeyValue, type Operation } from '../store-types.js'
-import type { Budget, ConvenienceEnvironment } from './budget.js'
-import { getMany } from './get-many.js'
-import { andThen } from './maybe-promise.js'
+import type { Budget, ConvenienceEnvironment } from '../calls/budget.js'
+import { getMany } from '../calls/get-many.js'
+import { andThen } from '../calls/maybe-promise.js'
 import type { Prediction } from './predicted-entry.js'
-import type { Store } from './types.js'
+import type { Store } from '../store.js'
 
 export type EntriesUpdater = Parameters<Store['updateMany']>[1]
 

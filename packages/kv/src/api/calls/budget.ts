@@ -1,11 +1,11 @@
 import { BalsaError, type Clock, type ErrorCode, type Random } from '@balsa/raft'
 import { type CallLimits, cancelled } from '@balsa/raft/internal'
 import { IN_TURN, ordered } from '../order/order-option.js'
-import { positive } from '../calls/selection.js'
-import { Waiting } from '../calls/waiting.js'
+import { positive } from './selection.js'
+import { Waiting } from './waiting.js'
 import type { KeyValueStore } from '../key-value-store.js'
 import type { CallOptions } from '../store-types.js'
-import type { Commands } from '../calls/commands.js'
+import type { Commands } from './commands.js'
 
 /** The dependencies of calls that take several requests. */
 export interface ConvenienceEnvironment {

@@ -1,8 +1,8 @@
 import { checkCall } from '../calls/call-options.js'
 import { toKey } from '../calls/selection.js'
 import type { BytesLike, CallOptions, KeyValue } from '../store-types.js'
-import { Budget, type ConvenienceEnvironment } from './budget.js'
-import type { WithTtl } from './types.js'
+import { Budget, type ConvenienceEnvironment } from '../calls/budget.js'
+import type { WithTtl } from '../store.js'
 
 export async function getWithTtl(
   environment: ConvenienceEnvironment,

@@ -1,7 +1,7 @@
 import { asUpdateFunction } from '@balsa/raft/internal'
 import type { SchedulerClock } from '../../scheduling/scheduler.js'
 import type { KeyValue } from '../store-types.js'
-import { isPromise } from './maybe-promise.js'
+import { isPromise } from '../calls/maybe-promise.js'
 import { copyEntry, predictedEntry } from './predicted-entry.js'
 import { type Changes, type Entries, runUpdater, type Seen, type Update } from './update-attempt.js'
 

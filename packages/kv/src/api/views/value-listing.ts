@@ -4,7 +4,7 @@ import { checkCall } from '../calls/call-options.js'
 import { isSingle, restOf, toKey, toKeyRange, toNumber } from '../calls/selection.js'
 import type { EntriesOptions, KeyValue, Selection } from '../store-types.js'
 import { isInternal } from './internal-keys.js'
-import type { Namespace, PageOptions } from './types.js'
+import type { Namespace, PageOptions } from '../store.js'
 
 const DEFAULT_PAGE_ENTRIES = 100
 

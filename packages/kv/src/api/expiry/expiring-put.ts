@@ -12,7 +12,7 @@ import { invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
 import { guardedPut, guardedResult, guardedTxn, isPlainPut, putOperation, toTransactionResult } from '../calls/transactions.js'
 import { orderingOf } from '../order/order-option.js'
 import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, WriteOptions } from '../store-types.js'
-import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
+import { Budget, type ConvenienceEnvironment, hasCode } from '../calls/budget.js'
 import { writeWithGrantedLeases } from './granted-expiry.js'
 
 /** Puts a key with a TTL. Also returns the key's lease if the options required a transaction; otherwise `lease` is 0n. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { ROUND_TRIP_MS, rivalStores } from '../../store/rival-stores.test-support.js'
 import type { KeyValue } from '../store-types.js'
-import type { Namespace, Updater } from './types.js'
+import type { Namespace, Updater } from '../store.js'
 
 async function setup() {
   const stores = await rivalStores()

@@ -8,7 +8,7 @@ import {
   type Transaction,
   type WatchEvent,
 } from '../store-types.js'
-import { copyEntry } from './predicted-entry.js'
+import { copyEntry } from '../updates/predicted-entry.js'
 
 const isOpenEnd = (end: Uint8Array): boolean => end.length === 1 && end[0] === 0
 

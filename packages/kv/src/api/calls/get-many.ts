@@ -1,12 +1,12 @@
 import { keyToString } from '../../backend/byte-string.js'
 import { DEFAULT_TXN_OPERATIONS } from '../../model/limits.js'
-import { checkCall } from '../calls/call-options.js'
-import { invalid, toKey } from '../calls/selection.js'
+import { checkCall } from './call-options.js'
+import { invalid, toKey } from './selection.js'
 import { reading } from '../order/footprint.js'
 import { ordered, orderingOf } from '../order/order-option.js'
 import { type BytesLike, KeyValue } from '../store-types.js'
 import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
-import type { GetManyOptions } from './types.js'
+import type { GetManyOptions } from '../store.js'
 
 export function toKeys(keys: readonly BytesLike[], call = 'getMany'): Uint8Array[] {
   const given: unknown = keys
