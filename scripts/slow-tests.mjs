@@ -3,7 +3,9 @@
 
 /** Unit test files and folders that take several seconds each. `npm run test:full` runs these, and `npm test` all others. */
 export const SLOW_TESTS = [
+  'packages/balsa/src/adapters/limiter-faults.test.ts',
   'packages/balsa/src/adapters/session-crashes.test.ts',
+  'packages/balsa/src/adapters/sessions.test.ts',
   'packages/balsa/src/adapters/socket-io/adapter.test.ts',
   'packages/balsa/src/call-order.test.ts',
   'packages/balsa/src/cli/commands/data.test.ts',
@@ -42,6 +44,7 @@ export const SLOW_TESTS = [
   'packages/client/src/slow-link.test.ts',
   'packages/client/src/watching.test.ts',
   'packages/engine/src/engine.test.ts',
+  'packages/engine/src/listing.test.ts',
   'packages/engine/src/model.test.ts',
   'packages/host/src/fs/data-directory.test.ts',
   'packages/host/src/fs/node-file-system.test.ts',
@@ -94,6 +97,7 @@ export const SLOW_TESTS = [
   'packages/service/src/background/downtime.test.ts',
   'packages/service/src/call-order.test.ts',
   'packages/service/src/member-service.test.ts',
+  'packages/service/src/messages.test.ts',
   'packages/service/src/stalls.test.ts',
   'packages/service/src/store/lag-watch.test.ts',
   'packages/service/src/store/pending-writes.test.ts',

@@ -108,7 +108,7 @@ it('fails the calls that waited for a failed preparation together, and then trie
 
 it("ends calls that wait behind long work at the store's deadline, and gives the others the time that is left", async () => {
   fakeTime()
-  const keys = { [Symbol.for('balsa.timing')]: { deadlineMs: 5000 } } as unknown as Namespace
+  const keys = { [Symbol.for('balsa.adapterLink')]: { deadlineMs: 5000, closeTasks: new Set() } } as unknown as Namespace
   const calls = new AdapterCalls((call) => call(keys))
   const long = calls.alone(() => new Promise((resolve) => setTimeout(resolve, 6000)))
   const work = vi.fn(async (_: Namespace, options?: object) => options)
