@@ -1,3 +1,4 @@
+import { Fifo } from '@balsa/raft'
 import { STEP_BYTES, type VersionReader } from '../mvcc/reader.js'
 import type { KeyValueRecord, StoreEvent } from '../model/key-record.js'
 import { walkHistory } from '../mvcc/history.js'
@@ -17,6 +18,7 @@ export function deliveredBytes({ key, record, previous }: StoreEvent): number {
 }
 
 interface KeptRevision {
+  readonly number: number
   /** The events by their index within the revision. Events that have not been read are missing. */
   readonly events: (SharedEvent | undefined)[]
   bytes: number
@@ -28,6 +30,8 @@ export class EventReader {
   readonly #compactedRevision: () => number
   readonly #maxBytes: number
   readonly #kept = new Map<number, KeptRevision>()
+  /** The same, oldest first. To find the first entry of a Map, V8 steps over all that were deleted since it was last rebuilt. */
+  readonly #byAge = new Fifo<KeptRevision>()
   #bytes = 0
   /** A running total of the bytes that were read but not delivered, such as the superseded values that are stored with events. */
   passedBytes = 0
@@ -41,6 +45,7 @@ export class EventReader {
   clear(): void {
     this.#reader.forget()
     this.#kept.clear()
+    this.#byAge.clear()
     this.#bytes = 0
   }
 
@@ -116,8 +121,9 @@ export class EventReader {
     if (event.place >= MAX_CACHED_PLACES) return
     let revision = this.#kept.get(event.revision)
     if (revision === undefined) {
-      revision = { events: [], bytes: 0 }
+      revision = { number: event.revision, events: [], bytes: 0 }
       this.#kept.set(event.revision, revision)
+      this.#byAge.push(revision)
     }
     if (revision.events[event.place] !== undefined) return
     revision.events[event.place] = event
@@ -126,11 +132,11 @@ export class EventReader {
   }
 
   #forgetOldest(): void {
-    if (this.#bytes <= this.#maxBytes) return
-    for (const [revision, { bytes }] of this.#kept) {
-      this.#kept.delete(revision)
-      this.#bytes -= bytes
-      if (this.#bytes <= this.#maxBytes) return
+    while (this.#bytes > this.#maxBytes) {
+      const oldest = this.#byAge.shift()
+      if (oldest === undefined) return
+      this.#kept.delete(oldest.number)
+      this.#bytes -= oldest.bytes
     }
   }
 }
