@@ -1,6 +1,6 @@
 import { ServerConnection } from '@balsa/client'
 import { type KvQuery, SessionStore, type SessionStoreOptions } from '@balsa/kv'
-import { CachingBackend } from '@balsa/kv/internal'
+import { CachingBackend, reportingTimeLeft } from '@balsa/kv/internal'
 import { crc32 } from '@balsa/raft'
 import { expect, it, vi } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'
@@ -37,6 +37,21 @@ async function start({ cacheBytes, ...options }: Partial<SessionStoreOptions> & 
     cluster.run(Promise.all(keys.map((key) => other.put(key, valueOf(key)))))
   return { cluster, store, other, read, fill }
 }
+
+it("reports an expiring key's time left with its value, also after an idle time and from a confirmed copy", async () => {
+  const { cluster, store, other, read } = await start()
+  await cluster.run(Promise.all([other.put('n/expiring', '', { ttlMs: 60_000 }), other.put('n/plain', '')]))
+  await read(['n/expiring'])
+  for (const idleMs of [0, 3000]) {
+    await cluster.run(new Promise<void>((resolve) => cluster.clock.setTimer(idleMs, resolve)))
+    const reported: number[] = []
+    const options = reportingTimeLeft((remainingMs) => reported.push(remainingMs))
+    await cluster.run(Promise.all(['expiring', 'plain', 'absent'].map((key) => store.namespace('n/').get(key, options))))
+    const { remainingMs = 0 } = (await cluster.run(store.getWithTtl('n/expiring'))) ?? {}
+    expect(reported).toEqual([expect.closeTo(remainingMs, -2)])
+    expect(remainingMs).toBeLessThan(60_000 - idleMs)
+  }
+})
 
 it('confirms plain, absent, leased and expiring keys with one query, and returns what other reads do', async () => {
   const { cluster, other, read, fill } = await start()

@@ -6,6 +6,7 @@
  * every release. Such a renewal is conditional on the revision that was read, so it undoes nothing.
  */
 import type { KeyValue, Namespace, Operation, TransactionResult } from '@balsa/kv'
+import { reportingTimeLeft } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { AdapterCalls } from './adapter-calls.js'
 import { type Callback, settle, toTtlMs, whenOpenIn } from './adapter-store.js'
@@ -58,6 +59,8 @@ interface StoredVersion {
   readonly modRevision: number
   /** 0n if the key has none, or if it is unknown. */
   readonly lease: bigint
+  /** The `performance.now()` until which the key lasts, if its read has reported that. */
+  readonly endMs?: number | undefined
 }
 
 /** What a session object was read from, or last written as. */
@@ -144,16 +147,19 @@ export class Sessions {
 
   get<Session>(id: string): Promise<Session | null> {
     return this.calls.run(async (keys) => {
-      const entry = await keys.get(id)
-      return entry && this.parse<Session>(entry)
+      const askedMs = performance.now()
+      let endMs: number | undefined
+      const options = reportingTimeLeft((remainingMs) => (endMs = askedMs + remainingMs))
+      const entry = await keys.get(id, options)
+      return entry && this.parse<Session>(entry, endMs)
     })
   }
 
   /** Parses a session, and records its origin. */
-  parse<Session>(entry: KeyValue): Session {
+  parse<Session>(entry: KeyValue, endMs?: number): Session {
     const session = entry.json<Session & StoredSession>()
     if (typeof session !== 'object' || session === null) return session
-    const version = versionOf(entry)
+    const version = { ...versionOf(entry), endMs }
     this.#origins.set(session, {
       id: entry.keyText(),
       date: session.cookie?.expires,
@@ -282,7 +288,8 @@ export class Sessions {
     if (write.keepsExpiry) return read
     if (hasExpired(write)) return this.#put(keys, write, read.json)
     if (wanted.slackMs > 0) {
-      const endMs = await endOf(keys, read)
+      // A condition must notice a regeneration since the read, which has replaced the lease.
+      const endMs = (write.condition === undefined ? read.endMs : undefined) ?? (await endOf(keys, read))
       if (endMs === null) return this.#renewCurrent(keys, write, read)
       if (endMs <= wanted.endMs + wanted.slackMs && this.#lasts(read, endMs - MARGIN * wanted.slackMs, wanted)) return read
     }

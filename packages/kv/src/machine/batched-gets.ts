@@ -20,8 +20,8 @@ export class BatchedGets {
     this.#timer = timer
   }
 
-  /** `timeMs` is the cluster time of the last command. */
-  answer(store: MvccStore, { gets, time }: GetsQuery, timeMs: number): GetsAnswer {
+  /** `timeMs` is the cluster time of the last command, and `idleMs` the local time that has passed since. */
+  answer(store: MvccStore, { gets, time }: GetsQuery, timeMs: number, idleMs: number): GetsAnswer {
     const { cluster } = store.counters
     // Downtime and the rules of a new version can hide a key without a write to it.
     if (downtimeOf(cluster) !== this.#downtimeMs || cluster.version !== this.#version) this.#changes.allChanged()
@@ -39,7 +39,7 @@ export class BatchedGets {
       bytes += found.record?.value.length ?? 0
       return found
     })
-    return { type: 'gets', revision: store.revision, read: this.#changes.nextRead(), outcomes }
+    return { type: 'gets', revision: store.revision, read: this.#changes.nextRead(), nowMs: timeMs + Math.floor(idleMs), outcomes }
   }
 }
 

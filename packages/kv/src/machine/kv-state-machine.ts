@@ -188,7 +188,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** Returns the newest revision that is at least `ageMs` old, or 0. Cluster time stands still between commands, so add the local time. */
   [REVISION_OF_AGE](ageMs: number): number {
     const { cluster, revision } = this.#store.counters
-    const nowMs = this.timeMs + downtimeOf(cluster) + (this.#clock?.now() ?? 0) - this.#timeSeenAtMs
+    const nowMs = this.timeMs + downtimeOf(cluster) + this.#idleMs
     return revisionAt(cluster.ages ?? [], revision, nowMs - ageMs)
   }
 
@@ -223,6 +223,10 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** The local clock's time when the latest command was applied; 0 without a clock. */
   get timeSeenAtMs(): number {
     return this.#timeSeenAtMs
+  }
+
+  get #idleMs(): number {
+    return (this.#clock?.now() ?? 0) - this.#timeSeenAtMs
   }
 
   /** The cluster time at which an `advance` command will have work to do: 0 for now, null for never. See {@link Upkeep}. */
@@ -361,7 +365,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       case 'get':
         return this.#reads.get(query, this.timeMs)
       case 'gets':
-        return this.#gets.answer(this.#store, query, this.timeMs)
+        return this.#gets.answer(this.#store, query, this.timeMs, this.#idleMs)
       case 'range':
         return this.#reads.range(query, this.timeMs)
       case 'scan':
@@ -369,7 +373,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       case 'txn':
         return { type: 'txn', answer: markHandled(this.#reads.txn(query, this.timeMs)) }
       case 'lease':
-        return this.#reads.lease(query, this.timeMs, (this.#clock?.now() ?? 0) - this.#timeSeenAtMs)
+        return this.#reads.lease(query, this.timeMs, this.#idleMs)
       case 'leaseTimes': {
         const timeOf = (lease: bigint) => this.query({ type: 'lease', lease, withKeys: false, keysFrom: '' }).lease?.remainingMs ?? null
         return { type: 'leaseTimes', revision: this.#store.revision, remainingMs: query.leases.map(timeOf) }

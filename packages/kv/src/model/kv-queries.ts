@@ -47,6 +47,8 @@ export interface GetsAnswer {
   readonly revision: number
   /** This read's number. */
   readonly read: number
+  /** The member's estimate of the cluster time. */
+  readonly nowMs: number
   readonly outcomes: readonly GetsOutcome[]
 }
 

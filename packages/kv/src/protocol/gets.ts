@@ -2,7 +2,8 @@
  * The `gets` query (queries.ts). A store sends it only to the member in its own process, so it needs no cluster version.
  *
  *     query    varint count, each: bytes key | varint read | time
- *     answer   varint read | varint count, each: u8 0 unchanged, 1 skipped, 2 absent, or 3 | record (txn-codec.ts) | bytes value | time
+ *     answer   varint read | varint nowMs | varint count,
+ *              each: u8 0 unchanged, 1 skipped, 2 absent, or 3 | record (txn-codec.ts) | bytes value | time
  *     time     varint: 0 for never, else liveUntilMs + 1
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
@@ -40,8 +41,9 @@ export function readGets(reader: ByteReader): GetsQuery {
   return { type: 'gets', gets }
 }
 
-export function writeGetsAnswer(writer: ByteWriter, { read, outcomes }: GetsAnswer): void {
+export function writeGetsAnswer(writer: ByteWriter, { read, nowMs, outcomes }: GetsAnswer): void {
   writer.varint(read)
+  writer.varint(nowMs)
   writer.varint(outcomes.length)
   for (const outcome of outcomes) {
     if (typeof outcome === 'string') writer.u8(Tag[outcome])
@@ -56,10 +58,10 @@ export function writeGetsAnswer(writer: ByteWriter, { read, outcomes }: GetsAnsw
 }
 
 export function readGetsAnswer(reader: ByteReader, revision: number): GetsAnswer {
-  const read = reader.varint('read')
+  const [read, nowMs] = [reader.varint('read'), reader.varint('nowMs')]
   const outcomes: GetsOutcome[] = []
   for (let left = reader.count('outcomes'); left > 0; left--) outcomes.push(readOutcome(reader))
-  return { type: 'gets', revision, read, outcomes }
+  return { type: 'gets', revision, read, nowMs, outcomes }
 }
 
 function readOutcome(reader: ByteReader): GetsOutcome {

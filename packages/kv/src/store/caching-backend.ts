@@ -50,7 +50,7 @@ function withCache(channel: LocalChannel, newCache: () => ValueCache): LocalChan
 }
 
 /** Fills in the unchanged records, and caches the others. The caller owns the values of the result. */
-function complete(cache: ValueCache, gets: readonly CachedGet[], { revision, read, outcomes }: GetsAnswer): GetsAnswer {
+function complete(cache: ValueCache, gets: readonly CachedGet[], { revision, read, nowMs, outcomes }: GetsAnswer): GetsAnswer {
   const completed = gets.map((get, at): GetsOutcome => {
     const outcome = outcomes[at] ?? 'skipped'
     if (outcome === 'skipped') return outcome
@@ -62,5 +62,5 @@ function complete(cache: ValueCache, gets: readonly CachedGet[], { revision, rea
     cache.add(get.key, record, read, liveUntilMs)
     return { record: record === null ? null : withValue(record, new Uint8Array(record.value)), liveUntilMs }
   })
-  return { type: 'gets', revision, read, outcomes: completed }
+  return { type: 'gets', revision, read, nowMs, outcomes: completed }
 }

@@ -73,6 +73,7 @@ import type { CallEnvironment } from '../api/calls/call.js'
 import type { CallName } from '../api/calls/call-options.js'
 import type { Commands } from '../api/calls/commands.js'
 import type { Draft } from '../api/calls/draft.js'
+import { timeLeftListenerOf } from '../api/calls/get-batcher.js'
 import { allLeases, leaseInfo } from '../api/calls/leases.js'
 import { entriesOf, pageOf, rangeQuery } from '../api/calls/ranges.js'
 import {
@@ -199,7 +200,7 @@ export class SessionStore implements Store {
 
   get(key: BytesLike, options: GetOptions = NO_OPTIONS): Promise<KeyValue | null> {
     if (this.#environment.backend.batchesGets === true && (options === NO_OPTIONS || isEmpty(options)))
-      return this.#calls.batchedGet(key, this.#getAlone)
+      return this.#calls.batchedGet(key, this.#getAlone, timeLeftListenerOf(options))
     return (options?.revision ?? 0) === 0 ? this.#getAlone(key, options) : this.#getAt(key, options)
   }
 

@@ -13,7 +13,7 @@ import { Call, type CallEnvironment, type CallOwner } from './call.js'
 import { type CallName, checkCall } from './call-options.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft } from './draft.js'
-import { GetBatcher } from './get-batcher.js'
+import { GetBatcher, type OnTimeLeft } from './get-batcher.js'
 import { positive, toKey } from './selection.js'
 import { SessionKeeper } from './session-keeper.js'
 import type { SessionStoreOptions } from './store-options.js'
@@ -169,13 +169,13 @@ export class CallQueue {
   }
 
   /** Queues a get without options. Unless it must wait for a write, it needs no timer or request of its own. */
-  batchedGet(key: BytesLike, alone: (key: Uint8Array) => Promise<KeyValue | null>): Promise<KeyValue | null> {
+  batchedGet(key: BytesLike, alone: (key: Uint8Array) => Promise<KeyValue | null>, onTimeLeft?: OnTimeLeft): Promise<KeyValue | null> {
     return new Promise((resolve) => {
       this.#requireOpen('get')
       const bytes = toKey(key)
       if (this.order.blocksRead(() => reading([keyToString(bytes)]))) return resolve(alone(bytes))
       this.#admit(bytes.length, this.#size)
-      this.#gets.add(bytes, resolve)
+      this.#gets.add(bytes, resolve, onTimeLeft)
     })
   }
 

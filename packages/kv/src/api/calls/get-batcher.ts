@@ -8,8 +8,22 @@ import type { CallEnvironment } from './call.js'
 import type { Draft } from './draft.js'
 import { valueOf } from './results.js'
 
+/** Registered, because a bundler may give an adapter its own copy. */
+const ON_TIME_LEFT = Symbol.for('balsa.onTimeLeft')
+
+/** Gets the least time in ms that the expiring key has left. It has more only if its lease was renewed. */
+export type OnTimeLeft = (remainingMs: number) => void
+
+type ReportingOptions = CallOptions & { readonly [ON_TIME_LEFT]?: OnTimeLeft }
+
+/** Returns the options of a `get` that also reports its key's time left, where that costs no request of its own. */
+export const reportingTimeLeft = (listener: OnTimeLeft): ReportingOptions => ({ [ON_TIME_LEFT]: listener })
+
+export const timeLeftListenerOf = (options: ReportingOptions): OnTimeLeft | undefined => options[ON_TIME_LEFT]
+
 interface Get {
   readonly key: Uint8Array
+  readonly onTimeLeft: OnTimeLeft | undefined
   readonly resolve: (entry: KeyValue | null | Promise<never>) => void
 }
 
@@ -35,10 +49,10 @@ export class GetBatcher {
     this.#send = send
   }
 
-  add(key: Uint8Array, resolve: Get['resolve']): void {
+  add(key: Uint8Array, resolve: Get['resolve'], onTimeLeft?: OnTimeLeft): void {
     this.size += 1
     this.bytes += key.length
-    const count = this.#unsent.push({ key, resolve })
+    const count = this.#unsent.push({ key, resolve, onTimeLeft })
     if (count === 1) this.#environment.clock.defer(this.flush)
     else if (count === MAX_BATCHED_GETS) this.flush()
   }
@@ -72,12 +86,13 @@ export class GetBatcher {
   #answered(batch: readonly Get[], response: StoreAnswer, sentMs: number): void {
     const { clock, defaultDeadlineMs } = this.#environment
     invariant(response.type === 'answer' && response.answer.type === 'gets', 'the response has the type of the query')
-    const { revision, outcomes } = response.answer
+    const { revision, nowMs, outcomes } = response.answer
     batch.forEach((get, at) => {
       const outcome = outcomes[at]
       if (typeof outcome !== 'object')
         return this.#sendAlone(get, { deadlineMs: Math.max(1, Math.ceil(sentMs + defaultDeadlineMs - clock.now())) })
-      const { record } = outcome
+      const { record, liveUntilMs } = outcome
+      if (liveUntilMs !== Number.POSITIVE_INFINITY) get.onTimeLeft?.(Math.max(0, liveUntilMs - nowMs))
       this.#settle(get, record === null ? null : new KeyValue(get.key, record.value, record, revision, response.ageMs))
     })
   }
