@@ -248,6 +248,22 @@ it('an update does not pass one that must be repeated, although another client h
   expect(await read()).toBe('done')
 })
 
+it('an update that changes nothing does not run again after later calls, if the write before it is aborted in flight', async () => {
+  const { store, clock, read } = await setup()
+  const abort = new AbortController()
+  clock.setTimer(1.5 * ROUND_TRIP_MS, () => abort.abort())
+  const [code] = await clock.settled(
+    Promise.all([
+      codeOf(store.updateMany(['k', 'other'], () => [undefined, ''], { signal: abort.signal })),
+      store.update('k', () => null),
+      store.update('k', () => 'a'),
+      store.append('k', 'b'),
+      store.update('k', (entry) => `${entry?.text()}c`),
+    ]),
+  )
+  expect([code, await read()]).toEqual(['OUTCOME_UNKNOWN', 'abc'])
+})
+
 describe('a function that waits', () => {
   it('holds up no read and no write, nor do the updates behind it', async () => {
     const { store, roundTrips, sleep, clock, read } = await setup()

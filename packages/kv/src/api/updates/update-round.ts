@@ -43,7 +43,7 @@ export class Round implements RoundControl {
   /** Whether writes are applied in the order in which the round makes them. Not on etcd, or where a TTL takes several requests. */
   readonly #keepsOrder: boolean
   readonly #keys = new RoundKeys()
-  /** Resolves when the writes so far have ended, to whether all have succeeded. */
+  /** Resolves when the writes so far have ended, to whether their updates have settled, so that none will be repeated. */
   #written = Promise.resolve(true)
   #writes = 0
   #lastLink: ChainLink | null = null
@@ -200,13 +200,13 @@ export class Round implements RoundControl {
     if (this.#heldWrite() !== null) return this.end()
     if ('changes' in outcome && !isEmpty(outcome.changes)) {
       waiting.run = null
-      this.#written = this.#write(waiting, run, outcome.changes).then(async (isWritten) => (await earlier) && isWritten)
+      this.#written = this.#write(waiting, run, outcome.changes).then(async (isSettled) => (await earlier) && isSettled)
       return
     }
     // No write confirms this result, so it needs entries of one moment. The next round reads those, and keeps it if they match.
     if (!this.#keys.areOfOneMoment(waiting.update)) return this.end()
-    this.#written = earlier.then((areWritten) => {
-      if (!areWritten) return false
+    this.#written = earlier.then((areSettled) => {
+      if (!areSettled) return false
       if ('error' in outcome) waiting.fail(outcome.error)
       else waiting.succeed(run.entries)
       return true
@@ -243,6 +243,7 @@ export class Round implements RoundControl {
       if (waiting.isSettled) this.#limits.window.ended(turn, update.budget.hasTime)
     }
     this.end()
-    return false
+    // A write with an unknown outcome may have let the later ones through, so the updates between them must not run again.
+    return waiting.isSettled
   }
 }
