@@ -1,5 +1,14 @@
-import { Client } from '@balsa/client'
-import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine, LocalBackend, SessionStore } from '@balsa/kv'
+import { Client, ServerConnection } from '@balsa/client'
+import {
+  type CommandResult,
+  type KvAnswer,
+  type KvQuery,
+  KvStateMachine,
+  LocalBackend,
+  SessionStore,
+  type SessionStoreOptions,
+} from '@balsa/kv'
+import { CachingBackend } from '@balsa/kv/internal'
 import { type Clock, crc32, invariant, MemoryFileSystem, MemoryStreams, type TransportHandlers } from '@balsa/raft'
 import type { RunContext } from '@balsa/raft/internal'
 import { CLUSTER_ID, memberOf, VirtualCluster } from 'virtual-cluster'
@@ -108,6 +117,18 @@ export class ServiceCluster extends VirtualCluster {
   storeOn({ service }: TestMember): SessionStore {
     const ports = { clock: this.clock, random: this.random.fork() }
     return new SessionStore(new LocalBackend({ connect: () => service.connect(), close: async () => undefined }, ports), ports)
+  }
+
+  /** Returns a store whose member runs as if in another thread, as that of a clustered `openStore` does. One for each cluster. */
+  cachingStoreOn({ service }: TestMember, options: Partial<SessionStoreOptions> = {}, cacheBytes?: number): SessionStore {
+    const { clock, random, streams } = this
+    streams.listen('thread', (stream) => service.accept(stream, { trusted: true, forwarding: 'always' }))
+    const ignore = (): void => undefined
+    const limits = { connectTimeoutMs: 1000, maxBufferedBytes: Infinity }
+    const connect = () =>
+      new ServerConnection({ endpoint: 'thread', dialer: streams.dialer(), clock, crc32, ...limits, onWelcome: ignore, onClosed: ignore })
+    const backend = new CachingBackend({ connect, close: async () => undefined }, { clock, random }, cacheBytes)
+    return new SessionStore(backend, { clock, random, ...options })
   }
 
   async lead({ replica }: TestMember): Promise<void> {

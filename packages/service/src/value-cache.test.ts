@@ -1,7 +1,6 @@
 import { ServerConnection } from '@balsa/client'
-import { type KvQuery, SessionStore, type SessionStoreOptions } from '@balsa/kv'
-import { CachingBackend, reportingTimeLeft } from '@balsa/kv/internal'
-import { crc32 } from '@balsa/raft'
+import type { KvQuery, SessionStoreOptions } from '@balsa/kv'
+import { reportingTimeLeft } from '@balsa/kv/internal'
 import { expect, it, vi } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'
 
@@ -10,16 +9,9 @@ const KEYS = Array.from({ length: 32 }, (_, at) => `key/${at}`)
 /** A caching store on a follower, and another store on the leader. */
 async function start({ cacheBytes, ...options }: Partial<SessionStoreOptions> & { cacheBytes?: number } = {}) {
   const cluster = await ServiceCluster.start([5, 5, 5], [0, 0, 0])
-  const { clock, random, streams } = cluster
-  const { service, machine } = cluster.withRole('follower')
-  streams.listen('thread', (stream) => service.accept(stream, { trusted: true, forwarding: 'always' }))
-  const ignore = (): void => undefined
-  const limits = { connectTimeoutMs: 1000, maxBufferedBytes: Infinity }
-  const connect = () =>
-    new ServerConnection({ endpoint: 'thread', dialer: streams.dialer(), clock, crc32, ...limits, onWelcome: ignore, onClosed: ignore })
-  const backend = new CachingBackend({ connect, close: async () => undefined }, { clock, random }, cacheBytes)
-  const store = new SessionStore(backend, { clock, random, ...options })
-  const query = vi.spyOn(machine, 'query')
+  const follower = cluster.withRole('follower')
+  const store = cluster.cachingStoreOn(follower, options, cacheBytes)
+  const query = vi.spyOn(follower.machine, 'query')
   /** Gets the keys at once. Also counts the member's queries, and the keys that it has confirmed without reading them. */
   const read = async (keys: readonly string[]) => {
     query.mockClear()

@@ -47,7 +47,7 @@ export const storeRules = [
   {
     key: 'O6',
     title: 'a read treats the last log entry’s timestamp as the current time',
-    patches: [['service/store/read-clock', 'read({ startMs, onUndecided: abandonRead })', 'read()']],
+    patches: [['service/store/read-clock', 'read({ startMs, isBehind, onUndecided: abandonRead })', 'read()']],
     tests: ['packages/service/src/store/read-clock.test.ts'],
   },
   {

@@ -27,7 +27,7 @@ export class BatchedGets {
     if (downtimeOf(cluster) !== this.#downtimeMs || cluster.version !== this.#version) this.#changes.allChanged()
     this.#downtimeMs = downtimeOf(cluster)
     this.#version = cluster.version
-    const latestMs = Math.max(timeMs, time?.startMs ?? 0)
+    const latestMs = time?.isBehind?.() === true ? Number.POSITIVE_INFINITY : Math.max(timeMs, time?.startMs ?? 0)
     let bytes = 0
     this.#timer.start()
     const outcomes = gets.map(({ key, read, liveUntilMs }, at): GetsOutcome => {

@@ -96,6 +96,7 @@ export class StoreReads {
   get({ key, time }: GetQuery, timeMs: number): GetAnswer {
     const record = this.#store.get(key)
     const isAbsent = record === undefined || this.#hasExpired(record.lease, timeMs, time)
+    if (!isAbsent && isKeyLease(record.lease) && time?.isBehind?.() === true) time.onUndecided()
     return { type: 'get', revision: this.#store.revision, record: isAbsent ? null : record }
   }
 

@@ -9,6 +9,8 @@ import type { RefusalCode } from './result.js'
 export interface ReadTime {
   /** The cluster time at which the read started, or an upper bound. */
   readonly startMs: number
+  /** Whether the last entry was applied late, so that this member overstates each time left. A get of an expiring key is then undecided. */
+  readonly isBehind?: (() => boolean) | undefined
   /**
    * Called if a requested key may expire between the last entry and `startMs`. Unless it throws, the read evaluates expiry at `startMs`.
    */

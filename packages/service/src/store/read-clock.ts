@@ -12,6 +12,8 @@ type Machine = Partial<Pick<KvStateMachine, 'timeMs' | 'timeSeenAtMs'>>
 
 /** How much faster the leader's clock may run than this member's. Too high a value costs only an occasional empty command. */
 const MAX_CLOCK_RATIO = 1.25
+/** If the last entry was applied this much later than others, a get of an expiring key logs the time. A session's renewal relies on it. */
+const MAX_APPLY_DELAY_MS = 500
 const WRITE_TIMEOUT_MS = 5000
 /** The maximum time that a stale read waits for the cluster to log the time. */
 const STALE_WAIT_MS = 1000
@@ -30,6 +32,8 @@ export class ReadClock {
   readonly #clock: Clock
   /** At local time `sentMs`, cluster time was at most `timeMs`. Taken from the last empty command that this member applied. */
   #bound = { sentMs: Number.NEGATIVE_INFINITY, timeMs: 0 }
+  /** The highest estimate of cluster time minus local time since that command. */
+  #offsetMs = Number.NEGATIVE_INFINITY
   #writing: Promise<void> | null = null
 
   constructor(store: Pick<MemberStore, 'execute'>, machine: Machine, clock: Clock) {
@@ -47,7 +51,8 @@ export class ReadClock {
     const nowMs = this.#clock.now()
     // A stale read uses an estimate of cluster time, because `#boundAt` has no finite bound until this member has written a command.
     const startMs = consistency === 'stale' ? this.#estimateAt(nowMs - maxStaleMs) : this.#boundAt(nowMs)
-    return read({ startMs, onUndecided: abandonRead }).catch((error: unknown) => {
+    const isBehind = consistency === 'stale' ? undefined : this.#isBehind
+    return read({ startMs, isBehind, onUndecided: abandonRead }).catch((error: unknown) => {
       if (error !== UNDECIDED) throw error
       return this.#readLater(nowMs, options, read)
     })
@@ -62,6 +67,13 @@ export class ReadClock {
   #estimateAt(localMs: number): number {
     const { timeMs = 0, timeSeenAtMs = localMs } = this.#machine
     return timeMs + localMs - timeSeenAtMs
+  }
+
+  /** Also true once after cluster time has stopped between leaders. */
+  readonly #isBehind = (): boolean => {
+    const offsetMs = this.#estimateAt(0)
+    this.#offsetMs = Math.max(this.#offsetMs, offsetMs)
+    return offsetMs < this.#offsetMs - MAX_APPLY_DELAY_MS
   }
 
   async #readLater<Answer>(localMs: number, options: ReadOptions, read: (time?: ReadTime) => Promise<Answer>): Promise<Answer> {
@@ -102,5 +114,6 @@ export class ReadClock {
       ({ family }) => family === 'unknown' && clock.now() < untilMs,
     )
     this.#bound = { sentMs, timeMs: this.#machine.timeMs ?? 0 }
+    this.#offsetMs = this.#estimateAt(0)
   }
 }
