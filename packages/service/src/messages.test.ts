@@ -126,3 +126,13 @@ it('sends each message alone below cluster version 7', async () => {
   expect(await entriesOf(() => Promise.all(upTo(50).map((at) => publish(at))))).toBe(50)
   expect(await written()).toEqual(upTo(50).map(String))
 })
+
+it("delivers a burst that exceeds a session's results, with the largest maxInFlight", async () => {
+  const cluster = new ServiceCluster()
+  const member = await cluster.open(1, [1], MAX_CLUSTER_VERSION)
+  await cluster.run(member.service.whenReady())
+  const channel = cluster.cachingStoreOn(member, { maxInFlight: 4096 }).channel('c')
+  await cluster.run(channel.publish(''))
+  const outcomes = await cluster.run(Promise.all(upTo(4200).map((at) => outcomeOf(channel.publish(at)))))
+  expect(new Set(outcomes)).toEqual(new Set(['ok']))
+})

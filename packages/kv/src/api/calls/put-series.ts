@@ -9,7 +9,7 @@
 import type { BalsaError } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { encodeCommand, type PutSeriesCommand, type WriteStamp } from '../../model/command.js'
-import { MAX_SERIES_PUTS } from '../../model/limits.js'
+import { MAX_SERIES_PUTS, MAX_SESSION_RESULTS } from '../../model/limits.js'
 import { refusalError } from '../../model/refusal-error.js'
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { CallEnvironment, Sender } from './call.js'
@@ -117,7 +117,9 @@ class SharedAttempt {
   accepts(part: Part, session: number, sequence: number): boolean {
     const { length } = this.#parts
     const follows = session === this.#stamp.session && sequence === this.#stamp.sequence + length && this.#pending.size === length
-    return follows && length < MAX_SERIES_PUTS && this.#bytes + bytesOf(part) <= MAX_SERIES_BYTES
+    // The series acknowledges only the results that had arrived when it was opened.
+    const hasRoom = sequence - this.#stamp.firstUnanswered < MAX_SESSION_RESULTS
+    return follows && hasRoom && length < MAX_SERIES_PUTS && this.#bytes + bytesOf(part) <= MAX_SERIES_BYTES
   }
 
   add(part: Part): Attempt {
