@@ -115,7 +115,8 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     await site.logIn()
     const [get, leaseInfo] = [vi.spyOn(site.store, 'get'), vi.spyOn(site.store, 'leaseInfo')]
     await site.visit()
-    expect([get.mock.calls.length, leaseInfo.mock.calls.map(([, options]) => options)]).toEqual([1, [{ consistency: 'stale' }]])
+    const linearizable = get.mock.calls.filter(([, options]) => options?.consistency !== 'stale')
+    expect([linearizable.length, leaseInfo.mock.calls.map(([, options]) => options)]).toEqual([1, [{ consistency: 'stale' }]])
   })
 
   it('keeps a session for its whole lifetime after a request that wrote nothing', async () => {
@@ -232,4 +233,15 @@ it('does not write an unchanged session in the form of @fastify/session 6', asyn
   const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
   await sessions.set('id', dated(read, DAY_MS + 1000))
   expect((await store.get('sessions/id'))?.version).toBe(1)
+})
+
+it.each(['destroy', 'regenerate'] as const)('fails the save of a Fastify session that needs no renewal, after a %s', async (method) => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  let outcome: unknown
+  await site.visit(async (session) => {
+    await site.visit((other) => call(other, method))
+    outcome = await call(session, 'save')
+  })
+  expect(outcome).toMatchObject({ code: 'ENOENT' })
 })

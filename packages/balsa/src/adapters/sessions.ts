@@ -288,9 +288,12 @@ export class Sessions {
     if (write.keepsExpiry) return read
     if (hasExpired(write)) return this.#put(keys, write, read.json)
     if (wanted.slackMs > 0) {
-      // A condition must notice a regeneration since the read, which has replaced the lease.
-      const endMs = (write.condition === undefined ? read.endMs : undefined) ?? (await endOf(keys, read))
-      if (endMs === null) return this.#renewCurrent(keys, write, read)
+      // A condition must notice a logout or a regeneration since the read. The lease can outlast both.
+      const [endMs, current] = await Promise.all([
+        read.endMs ?? endOf(keys, read),
+        write.condition === undefined ? read : keys.get(write.id, { consistency: 'stale' }),
+      ])
+      if (endMs === null || current?.modRevision !== read.modRevision) return this.#renewCurrent(keys, write, read)
       if (endMs <= wanted.endMs + wanted.slackMs && this.#lasts(read, endMs - MARGIN * wanted.slackMs, wanted)) return read
     }
     return (await this.#setEnd(keys, write, read, wanted.storedEndMs)) ?? this.#renewCurrent(keys, write, read)
