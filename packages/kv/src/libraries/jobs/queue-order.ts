@@ -19,6 +19,8 @@ export interface QueueCall {
   readonly footprint: Footprint
   /** The call also waits until the earlier calls that change these names have ended. */
   readonly after?: readonly Span[]
+  /** Calls that share one of these names begin their work in call order. */
+  readonly starts?: readonly Span[]
 }
 
 /** What a call gets when its turn has come. */
@@ -53,6 +55,7 @@ export function addition(keys: Keys, way: 'batched' | 'unbatched'): QueueCall {
     kind: 'write',
     footprint: writing(['plain', ...names, ...sent(way)]),
     after: [...sent(way === 'batched' ? 'unbatched' : 'batched'), ...(paths.length === 0 ? [] : [CHANGES_BY_ID])],
+    starts: names.map((name) => `waiting/${name}`),
   }
 }
 
@@ -97,7 +100,7 @@ export class QueueOrder {
   /** Calls `work` when the call's turn has come. `work` must enforce the limits from then on. */
   async run<Result>(
     { id }: Pick<Layout, 'id'>,
-    { kind, footprint, after = [] }: QueueCall,
+    { kind, footprint, after = [], starts = [] }: QueueCall,
     limits: CallLimits,
     work: (turn: QueueTurn) => Promise<Result>,
   ): Promise<Result> {
@@ -106,6 +109,9 @@ export class QueueOrder {
     const { order } = lines
     if (kind !== 'read') this.#queues.set(id, lines)
     const ticket = order.enter(kind, () => footprint)
+    // An addition that waits holds up only those with its key or group, by the second ticket.
+    order.sent(ticket)
+    const start = starts.length === 0 ? null : order.enterSent(() => writing(starts))
     const startMs = clock.now()
     const waitFor = (names: readonly Span[]): Promise<void> | null => {
       const deadlineMs = Math.max(1, startMs + limits.deadlineMs - clock.now())
@@ -116,12 +122,13 @@ export class QueueOrder {
     }
     try {
       if (ticket.blocker !== null) await turnOf(order, ticket, limits)
-      const earlier = waitFor(after)
+      const earlier = waitFor([...after, ...starts])
       if (earlier !== null) await earlier
       const working = work({ unbatched: lines.unbatched, afterKeysOf })
-      order.sent(ticket)
+      if (start !== null) order.leave(start)
       return await working
     } finally {
+      if (start !== null) order.leave(start)
       order.leave(ticket)
       if (order.isIdle && this.#queues.get(id) === lines) this.#queues.delete(id)
     }
