@@ -105,6 +105,25 @@ describe('updates and plain writes in turn', () => {
     expect([Math.max(...ends), `${await read()}`]).toEqual([3, last])
   })
 
+  it('take no longer for 300 keys than for three, if each update follows a put', async () => {
+    const { store, roundTrips, read } = await setup()
+    const calls = (key: string) => [store.put(key, '1'), store.json<number>().update(key, addOne), store.append(key, '0')]
+    const few = await roundTrips(...times(3, (at) => calls(`few/${at}`)))
+    const many = await roundTrips(...times(300, (at) => calls(`many/${at}`)))
+    expect([Math.max(...many), await read('many/299')]).toEqual([Math.max(...few), '20'])
+  })
+
+  it('show a function a held increment once, whenever that is sent', async () => {
+    const { store, clock, sleep } = await setup()
+    const seen: unknown[] = []
+    for (let delayMs = 0; delayMs < 4 * ROUND_TRIP_MS; delayMs++) {
+      const key = `k/${delayMs}`
+      const earlier = [store.update('a', () => ''), store.put('a', ''), store.increment(key)]
+      await clock.settled(Promise.all([...earlier, sleep(delayMs).then(() => store.json().update(key, (value) => seen.push(value)))]))
+    }
+    expect(seen).toEqual(times(4 * ROUND_TRIP_MS, () => [1]))
+  })
+
   it('keep their order through a conflict, and so do the writes of other keys among them', async () => {
     const { store, rival, clock, read } = await setup()
     const add = (letter: string) => store.update('k', (entry) => `${entry?.text()}${letter}`)
@@ -134,11 +153,11 @@ describe('updates and plain writes in turn', () => {
     expect([codes[0], codes[3], await read()]).toEqual(['FENCED', 'ABORTED', 'bce'])
   })
 
-  it('do not make a conflict repeat a long run of other writes', async () => {
+  it.each(['k', 'another'])('do not make a conflict repeat a long run of other writes before an update of %s', async (key) => {
     const { store, rival, clock, proposals } = await setup()
     clock.setTimer(1.5 * ROUND_TRIP_MS, () => void rival.put('k', '0'))
-    const [add, before] = [() => store.json<number>().update('k', addOne), proposals.length]
-    const calls = [add(), store.put('k', '1'), ...times(200, (at) => [store.put(`other/${at}`, '')]), store.put('k', '2'), add()]
+    const [add, before] = [(name = 'k') => store.json<number>().update(name, addOne), proposals.length]
+    const calls = [add(), store.put('k', '1'), ...times(200, (at) => [store.put(`other/${at}`, '')]), store.put(key, '2'), add(key)]
     await clock.settled(Promise.all(calls))
     // The rival's put, and the first update's second attempt.
     expect(proposals.length - before).toBe(calls.length + 2)
@@ -184,6 +203,14 @@ it('cancellations and additions of different jobs take no longer together than o
   const pair = (id = '') => Promise.all([queue.cancel(id), queue.add(0, { once: id })])
   const [alone] = await roundTrips(pair(first?.id))
   expect(await roundTrips(...others.map(({ id }) => pair(id)))).toEqual([alone, alone, alone])
+})
+
+it('an addition that waits for its group holds up no other group', async () => {
+  const { store, roundTrips } = await setup()
+  const queue = store.queue('q')
+  const fill = (group: string) => Promise.all([{}, { deadlineMs: 5000 }, {}].map((options) => queue.add(0, { ...options, group })))
+  const [alone] = await roundTrips(fill('first'))
+  expect(await roundTrips(...[...'abc'].map(fill))).toEqual([alone, alone, alone])
 })
 
 describe("a queue's calls keep their order", () => {

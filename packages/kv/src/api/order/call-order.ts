@@ -20,7 +20,7 @@ import type { Clock } from '@balsa/raft'
 import { hasTimedOut, Line } from '@balsa/raft/internal'
 import { ChainLink } from '../calls/chain-link.js'
 import { ALL_KEYS, type Footprint, leaseName, soleKeyOf } from './footprint.js'
-import { countBefore, itemBefore, removeFrom } from './key-index.js'
+import { countBefore, itemBefore, type Numbered, removeFrom } from './key-index.js'
 import { PendingUpdates } from './pending-updates.js'
 import { PendingWrites } from './pending-writes.js'
 import { type CallKind, Ticket } from './ticket.js'
@@ -101,8 +101,13 @@ export class CallOrder {
   }
 
   /** How many writes between two calls count as not sent. */
-  unsentBetween(earlier: Ticket, later: Ticket): number {
+  unsentBetween(earlier: Numbered, later: Ticket): number {
     return countBefore(this.#unsent, later.id) - countBefore(this.#unsent, earlier.id)
+  }
+
+  /** How many writes before this one `sendEarly` would add. Negative if it may be sent early already. */
+  notEarlyBefore(write: Ticket): number {
+    return this.unsentBetween({ id: this.#lastEarlyId }, write)
   }
 
   /** Lets the writes up to `write` be sent early. */

@@ -22,10 +22,26 @@ export interface RoundStep {
   readonly writes: readonly WriteAhead[]
 }
 
-/** Returns `first` and the updates behind it on its busiest key, up to one that waits for a call which the round cannot take along. */
-export function planRound(order: CallOrder, first: WaitingUpdate, size: number): RoundStep[] {
+/**
+ * Returns the update as the first step of a round, or null if it must wait. Its first round can take held writes along. Otherwise a put,
+ * an update and a touch for each of many keys would run one at a time, because each put is held behind the touch before it.
+ */
+export function firstStep(order: CallOrder, waiting: WaitingUpdate): RoundStep | null {
+  const { ticket, hasHadRound } = waiting
+  if (ticket.blocker === null) return { waiting, writes: [] }
+  const writes = !hasHadRound && order.waitsOnlyFor(ticket, new Set()) ? writesAhead(order, waiting) : null
+  return writes && { waiting, writes }
+}
+
+/** Whether a round that has read its keys can take along the writes of its first step. No update of the round has held those back. */
+export const canTakeAlong = (order: CallOrder, { writes }: RoundStep): boolean =>
+  writes.every(({ ticket }) => ticket.blocker !== null && order.notEarlyBefore(ticket) <= MAX_WRITES_BETWEEN)
+
+/** Returns `start` and the updates behind it on its busiest key, up to one that waits for a call which the round cannot take along. */
+export function planRound(order: CallOrder, start: RoundStep, size: number): RoundStep[] {
+  const first = start.waiting
   const busiest = first.update.names.map((name) => order.updates.of(name)).reduce((a, b) => (b.length > a.length ? b : a), [])
-  const steps: RoundStep[] = [{ waiting: first, writes: [] }]
+  const steps = [start]
   const tickets = new Set([first.ticket])
   const keys = new Set(first.update.names)
   for (let ticket = itemAfter(busiest, first.ticket); ticket !== undefined && steps.length < size; ticket = itemAfter(busiest, ticket)) {

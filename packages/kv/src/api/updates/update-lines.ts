@@ -11,7 +11,7 @@ import type { ConvenienceEnvironment } from '../calls/budget.js'
 import { FunctionRun } from './function-run.js'
 import { PausedFunctions } from './paused-functions.js'
 import { RoundLimits } from './round-limits.js'
-import { planRound } from './round-plan.js'
+import { firstStep, planRound, type RoundStep } from './round-plan.js'
 import { type Entries, readKeys, type Seen, type Update } from './update-attempt.js'
 import { Round } from './update-round.js'
 import { WaitingUpdate } from './waiting-update.js'
@@ -64,8 +64,9 @@ export class UpdateLines {
 
   #wait(waiting: WaitingUpdate): void {
     waiting.ticket.wait(waiting, () => this.#startSoon(waiting))
-    if (waiting.ticket.blocker === null) this.#startSoon(waiting)
-    else this.#functions.blocked(waiting)
+    const { blocker } = waiting.ticket
+    if (blocker?.kind !== 'update') this.#startSoon(waiting)
+    if (blocker !== null) this.#functions.blocked(waiting)
   }
 
   #settled(waiting: WaitingUpdate): void {
@@ -83,7 +84,8 @@ export class UpdateLines {
     // An update that its line refuses makes the next one due.
     for (const waiting of this.#due) {
       const { ticket, round } = waiting
-      if (round === null && !ticket.hasLeft && ticket.blocker === null && ticket.begin(this.#environment.clock.now())) this.#start(waiting)
+      const step = round === null && !ticket.hasLeft ? firstStep(this.#order, waiting) : null
+      if (step !== null && ticket.begin(this.#environment.clock.now())) this.#start(step)
     }
     this.#due = []
   }
@@ -94,8 +96,8 @@ export class UpdateLines {
     return limits
   }
 
-  #start(first: WaitingUpdate): void {
-    const limits = this.#limitsOf(first)
+  #start(first: RoundStep): void {
+    const limits = this.#limitsOf(first.waiting)
     const steps = planRound(this.#order, first, limits.size)
     const updates = steps.map(({ waiting }) => waiting)
     const round = new Round(this.#environment, steps, limits, (waiting, seen) => this.#runFunction(waiting, seen))
@@ -103,6 +105,7 @@ export class UpdateLines {
     void round.run().then(() => {
       for (const waiting of updates) {
         waiting.round = null
+        waiting.hasHadRound = true
         waiting.ticket.begunMs = null
         if (!waiting.isSettled) this.#startSoon(waiting)
       }

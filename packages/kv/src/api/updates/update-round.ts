@@ -20,7 +20,7 @@ import type { ConvenienceEnvironment } from '../calls/budget.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
 import { changesKey, RoundKeys } from './round-keys.js'
 import type { RoundLimits } from './round-limits.js'
-import type { RoundStep } from './round-plan.js'
+import { canTakeAlong, type RoundStep } from './round-plan.js'
 import { type Changes, isEmpty, isPredicted, readKeys, type Seen, withWritten, writeChanges } from './update-attempt.js'
 import type { RoundControl, WaitingUpdate } from './waiting-update.js'
 
@@ -68,7 +68,7 @@ export class Round implements RoundControl {
   /** Resolves when every update has settled or waits again. Never rejects. */
   async run(): Promise<void> {
     const steps = await this.#read()
-    if (steps.length === 0) return
+    if (steps[0] === undefined || !canTakeAlong(this.#environment.commands.order, steps[0])) return
     for (const { writes } of steps) for (const { ticket } of writes) this.#environment.commands.order.sendEarly(ticket)
     for (const [at, step] of steps.entries()) {
       const { waiting } = step

@@ -18,6 +18,7 @@ export class WaitingUpdate extends PendingCall {
   /** An update that gives up its place gets a new ticket when its function has ended. */
   ticket: Ticket
   round: RoundControl | null = null
+  hasHadRound = false
   /** A run of the function whose result no round has taken yet. The function never runs twice at the same time. */
   run: FunctionRun | null = null
   /** How many of its writes have found a key changed. */
