@@ -3,6 +3,7 @@ import type { Namespace, WithTtl } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
 import { FailureWarnings } from './adapters/failure-warnings.js'
 import { COUNTER_OPTIONS, checkBlockSize, type CounterName, HitCounters, type RateLimitStoreOptions } from './adapters/hit-counters.js'
+import { isNewlyShared } from './adapters/limit-registration.js'
 
 export type { RateLimitStoreOptions } from './adapters/hit-counters.js'
 
@@ -65,6 +66,9 @@ export class ExpressRateLimitStore {
   readonly #counters: HitCounters
   readonly #resetsExpiry: boolean
   readonly #blockSize: number
+  readonly #id = Symbol('limiter')
+  /** The store, unless the application has chosen a prefix. */
+  readonly #unprefixed: object | null
   readonly #warnings = new FailureWarnings('ExpressRateLimitStore: a refund or a reset')
   #windowMs: number | null = null
 
@@ -84,6 +88,7 @@ export class ExpressRateLimitStore {
     this.#resetsExpiry = options.resetExpiryOnChange ?? false
     this.#blockSize = checkBlockSize('ExpressRateLimitStore', options.blockSize, this.#resetsExpiry ? 'resetExpiryOnChange' : null)
     this.prefix = this.#counters.prefix
+    this.#unprefixed = options.prefix === undefined ? store : null
     warnOfVersion1()
   }
 
@@ -92,6 +97,12 @@ export class ExpressRateLimitStore {
     if (this.#windowMs !== null && this.#windowMs !== windowMs)
       process.emitWarning(
         `ExpressRateLimitStore: limiters that share one store all count in the last window, ${windowMs} ms. Give each its own store.`,
+        'BalsaWarning',
+      )
+    if (this.#unprefixed !== null && isNewlyShared(this.#unprefixed, String(windowMs), this.#id))
+      process.emitWarning(
+        `ExpressRateLimitStore: two limiters have a window of ${windowMs} ms and no prefix, so a client's hits count for both. ` +
+          'Give each store a prefix, or the same prefix if they should share.',
         'BalsaWarning',
       )
     this.#windowMs = windowMs

@@ -63,6 +63,16 @@ it("warns once if two registrations with different windows share a handler's cou
   expect(warnings).toEqual([expect.stringContaining('nameSpace')])
 })
 
+it('warns once if two Express limiters share their counters without a prefix', async () => {
+  const [store, warnings] = [await openStore(), recordWarnings()]
+  const limit = (windowMs: number, prefix?: string) => new ExpressRateLimitStore(store, { prefix }).init({ windowMs })
+  for (const prefix of ['a/', 'a/', undefined]) limit(1000, prefix)
+  limit(2000)
+  expect(warnings).toEqual([])
+  for (const windowMs of [1000, 2000]) limit(windowMs)
+  expect(warnings).toEqual([expect.stringContaining('1000 ms and no prefix')])
+})
+
 it('warns once if two functions compute the windows of one counter', async () => {
   const [app, warnings] = [fastify(), recordWarnings()]
   await app.register(fastifyRateLimit, { store: fastifyRateLimitStore(await openStore()) })

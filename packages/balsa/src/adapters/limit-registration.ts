@@ -1,6 +1,6 @@
 /**
- * Warns of limits of @fastify/rate-limit that share their counters although the application may think them apart. They cannot be separated
- * here, because all instances must derive the same key, and the plugin passes nothing that identifies such a limit in another process.
+ * Warns of limits that share their counters although the application may think them apart. They cannot be separated here, because all
+ * instances must derive the same key, and the libraries pass nothing that identifies such a limit in another process.
  */
 
 interface LimitFunctions {
@@ -8,12 +8,23 @@ interface LimitFunctions {
   readonly keyGenerator?: unknown
 }
 
-/** For each store, the first registration without a prefix that has used each scope and window. Null once it has had its warning. */
+/** For each store, the first limiter without a prefix that has used each scope and window. Null once it has had its warning. */
 const firstUsers = new WeakMap<object, Map<string, symbol> | null>()
+
+/** Records that `user` counts under `name` in the store. Returns true, once for each store, if another user does so too. */
+export function isNewlyShared(store: object, name: string, user: symbol): boolean {
+  if (!firstUsers.has(store)) firstUsers.set(store, new Map())
+  const users = firstUsers.get(store)
+  if (!users) return false
+  if (!users.has(name)) users.set(name, user)
+  if (users.get(name) === user) return false
+  firstUsers.set(store, null)
+  return true
+}
 
 const warn = (message: string): void => process.emitWarning(`fastifyRateLimitStore: ${message}`, 'BalsaWarning')
 
-/** One registration of the plugin. */
+/** One registration of @fastify/rate-limit. */
 export class Registration {
   readonly #id = Symbol('registration')
   readonly #unprefixed: object | null
@@ -32,12 +43,8 @@ export class Registration {
 
   /** The plugin does not pass `nameSpace` to a store, so a second registration is the only sign that an application may rely on it. */
   #checkOtherRegistrations(store: object, scope: string, window: number | 'variable'): void {
-    if (!firstUsers.has(store)) firstUsers.set(store, new Map())
-    const [users, name] = [firstUsers.get(store), `${scope}${window}`]
-    if (!users) return
-    if (!users.has(name)) users.set(name, this.#id)
-    if (users.get(name) === this.#id) return
-    firstUsers.set(store, null)
+    const name = `${scope}${window}`
+    if (!isNewlyShared(store, name, this.#id)) return
     warn(
       `two registrations have a limit with the same route and timeWindow (${name}), and share its counts, whatever their nameSpace. ` +
         'Give each store a prefix, or the same prefix if they should share.',

@@ -94,7 +94,7 @@ export function metricsScreen({ samples, sampledAtMs, seen }: Context): Screen {
   sampledAtMs.watch(show)
   seen.watch(({ report }) => {
     const name = report?.members.find(({ id }) => id === report.askedId)?.name ?? 'this member'
-    setText(about, `Metrics of ${name} since this page was opened. Each member serves them for Prometheus at /metrics.`)
+    setText(about, `Metrics of ${name} since this page was opened. A client port serves them for Prometheus at /metrics.`)
   })
   return { element, show }
 }

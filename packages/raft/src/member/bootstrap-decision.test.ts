@@ -60,6 +60,7 @@ it('never bootstraps if a peer has data or different options, or if the member i
   expect(decision(EMPTY, other, { aloneAfterMs: 0 }).outcome).toMatchObject({ code: 'CONFIG' })
   expect(decision(EMPTY, { type: 'undecided', clusterId: 5 })).toMatchObject(waits('other members'))
   expect(decision(EMPTY, EMPTY, { joins: true })).toMatchObject(waits('no running cluster to join'))
+  expect(decide({ ...plan, joins: true }, [])).toMatchObject(waits('no other member is listed'))
 })
 
 it('takes the identity that a running cluster lists for its name, even if one peer lags', () => {

@@ -265,7 +265,9 @@ function listMissing(missing: readonly Peer[], joins: boolean): string {
 
 function withoutCluster({ initial: outcome, joins, aloneAfterMs }: StartPlan, peers: readonly Peer[]): Decision {
   const missing = peers.filter(({ state }) => joins || state?.type !== 'undecided' || state.clusterId !== outcome.clusterId)
-  const reason = `${joins ? 'no running cluster to join' : 'no quorum'}; missing ${listMissing(missing, joins)}`
+  const isAlone = joins && peers.length === 0
+  const cause = isAlone ? 'this member has no data, and no other member is listed' : `missing ${listMissing(missing, joins)}`
+  const reason = `${joins ? 'no running cluster to join' : 'no quorum'}; ${cause}`
   if (joins) return { outcome, afterMs: aloneAfterMs, reason }
   if (missing.length === 0) return { outcome, afterMs: 0, reason }
   const isMajority = 2 * missing.length <= peers.length && missing.every(({ state }) => state?.type === 'unreachable')

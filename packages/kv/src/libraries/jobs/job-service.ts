@@ -35,6 +35,7 @@ export class JobService {
   readonly #additions: Additions
   #isClosing = false
   #isClosed = false
+  #hasSeenThirdArgument = false
 
   constructor(environment: ConvenienceEnvironment, ports: JobPorts = {}) {
     this.#environment = new JobEnvironment(environment, ports)
@@ -104,7 +105,8 @@ export class JobService {
     })
     return {
       name: layout.name,
-      add: async (data, jobOptions = {}) => {
+      add: async (data, jobOptions = {}, third?: unknown) => {
+        if (third !== undefined) this.#warnOfThirdArgument(layout)
         const job = newJob(environment, 'add', data, jobOptions)
         if (this.#isClosed) throw closed()
         return await this.#additions.add(layout, job, jobOptions)
@@ -126,6 +128,15 @@ export class JobService {
       retry: (id, call) => inTurn(change(id), call, (manager) => manager.retry(id)),
       cancel: (id, call) => inTurn(change(id), call, (manager) => manager.cancel(id)),
     }
+  }
+
+  /** BullMQ's `add` takes a name first. Earlier releases accepted such a call, so it is not refused. */
+  #warnOfThirdArgument({ name }: Layout): void {
+    if (this.#hasSeenThirdArgument) return
+    this.#hasSeenThirdArgument = true
+    this.#environment.ports.warn?.(
+      `queue ${name}: add takes (data, options), and ignores a third argument. Put a job's name into its data.`,
+    )
   }
 
   #work(create: () => QueueWorker): QueueWorker {
