@@ -209,7 +209,7 @@ async function roundTrip(own) {
 
 for (const each of clients) {
   each['mixed'] = () => each[Math.random() < 0.1 ? 'ttl' : 'get']?.(`session/${Math.floor(Math.random() * SESSIONS)}`)
-  // What express-session does for a request that leaves its session unchanged.
+  // What a session store with `exactExpiry` does for a request that leaves its session unchanged.
   each['session'] = async (key) => {
     await each['get']?.(key)
     await each['renew']?.(key)
