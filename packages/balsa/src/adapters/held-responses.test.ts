@@ -129,7 +129,10 @@ async function fastifySite(
   app.get('/login', (request) => logIn(request, 'ann').sessionId).get('/user', userOf)
   await app.get('/act', act).ready()
   await once(app.server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => app.server.close().closeAllConnections?.())
+  onTestFinished(() => {
+    app.server.close()
+    app.server.closeAllConnections?.()
+  })
   const url = `http://127.0.0.1:${(app.server.address() as AddressInfo).port}`
   return { url, send: http2 ? http2Fetch(url) : fetch }
 }
