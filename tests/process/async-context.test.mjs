@@ -115,7 +115,7 @@ const OTHERS = [
 
 /** Ports, and the internals that a few objects expose. They are not application code, and get no context of their own. */
 const PORTS = [
-  ...['QueryCaller.working', 'ReadTime.onUndecided', 'TxnQuery.found', 'TableRange.isTimeUp'],
+  ...['QueryCaller.working', 'ReadTime.isBehind', 'ReadTime.onUndecided', 'TxnQuery.found', 'TableRange.isTimeUp'],
   ...['Member.service', 'Member.metrics', 'Member.replica', 'Member.store', 'EtcdClient.channel', 'CoreOptions.disk'],
   ...['AbortSignalLike.addEventListener', 'AbortSignalLike.removeEventListener', 'TestClusterOptions.opened.ports'],
   ...[
