@@ -26,6 +26,10 @@ export class CatchUp {
 
   /** Whether the last round, or the current one so far, took more than `limitMs`. */
   isOverdue(limitMs: number, nowMs: number): boolean {
-    return this.#lastRoundMs > limitMs || (this.#target > 0 && nowMs - this.#startMs > limitMs)
+    return this.#lastRoundMs > limitMs || this.isCurrentOverdue(limitMs, nowMs)
+  }
+
+  isCurrentOverdue(limitMs: number, nowMs: number): boolean {
+    return this.#target > 0 && nowMs - this.#startMs > limitMs
   }
 }

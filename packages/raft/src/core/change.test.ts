@@ -103,6 +103,38 @@ describe('a new leader', () => {
   })
 })
 
+describe('a voter whose last catch-up round was slow', () => {
+  /** Member 2 lacks one entry, which the leader has just sent. */
+  function afterSlowRound(): IsolatedCore {
+    const node = settled()
+    node.propose('slow')
+    node.tick(3 * ELECTION_TIMEOUT_MS)
+    acknowledge(node, [2, 3])
+    node.propose('next')
+    return node
+  }
+
+  function removeThird(node: IsolatedCore) {
+    node.core.step({ type: 'change', ref: 2, changes: [{ type: 'remove', id: asMemberId(3) }], force: false }, node.nowMs)
+    return node.core.takeEffects().changes
+  }
+
+  it('delays a change that needs it until its next round has ended', () => {
+    const node = afterSlowRound()
+    expect(removeThird(node)).toMatchObject([{ refused: 'UNAVAILABLE', reason: expect.stringMatching(/waiting for 0{11}2 to/) }])
+    acknowledge(node, [2])
+    expect(removeThird(node)).toEqual([])
+    expect(node.core.configuration).toMatchObject({ voters: [1, 2] })
+  })
+
+  it('puts the quorum at risk if it responds, but that round is slow too', () => {
+    const node = afterSlowRound()
+    node.tick(6 * ELECTION_TIMEOUT_MS)
+    node.receive(ackFrom(2, 1, node.core.lastIndex - 1))
+    expect(removeThird(node)).toMatchObject([{ refused: 'QUORUM_AT_RISK' }])
+  })
+})
+
 describe('thesis 4.2.2 a demoted leader', () => {
   it('a demoted leader leads until the change commits, then transfers leadership and never campaigns', () => {
     const node = settled([1, 2, 3, 4])

@@ -58,6 +58,10 @@ function checkAvailability(state: CoreState, leadership: Leadership, next: NextC
   if (state.nowMs - leadership.electedAtMs < state.options.electionTimeoutMs) {
     return { refused: 'UNAVAILABLE', reason: `the leader is new: it does not know yet whether ${missing} can be reached` }
   }
+  const pending = voters.filter((id) => !live.includes(id) && mayCatchUp(state, leadership, id))
+  if ((live.length + pending.length) * 2 > voters.length) {
+    return { refused: 'UNAVAILABLE', reason: `the leader is waiting for ${pending.map(formatId).join(', ')} to catch up` }
+  }
   return {
     refused: 'QUORUM_AT_RISK',
     reason: `only ${live.length} of the ${voters.length} voters would be alive and up to date, not ${missing}`,
@@ -70,6 +74,13 @@ function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolea
   const progress = leadership.progress.get(id)
   if (progress === undefined || !isReachable(state, progress)) return false
   return progress.keepsUp(state.log.lastIndex, state.nowMs, allowanceMs(state, progress))
+}
+
+/** Whether the follower responds, and its current round may still end in time. One slow round is usual after a start or a pause. */
+function mayCatchUp(state: CoreState, leadership: Leadership, id: MemberId): boolean {
+  const progress = leadership.progress.get(id)
+  if (progress === undefined || !isReachable(state, progress)) return false
+  return !progress.catchUp.isCurrentOverdue(allowanceMs(state, progress), state.nowMs)
 }
 
 /**
