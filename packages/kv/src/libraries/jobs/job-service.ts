@@ -16,7 +16,7 @@ import { KeyedManager } from './keyed-manager.js'
 import type { Transact } from './manage.js'
 import { addJob } from './moves.js'
 import { callbackOf, checkJobCall, checkName, graceOf, newJob, policyOf, settingsOf } from './options.js'
-import { change, LISTING, lookup, type QueueCall, QueueOrder } from './queue-order.js'
+import { change, LISTING, lookup, type QueueCall, QueueOrder, retry } from './queue-order.js'
 import { checkRule, Schedule } from './schedule.js'
 import type { CronOptions, Job, JobInfo, JobPorts, Jobs, Queue, QueueOptions, Tick, Worker, WorkOptions } from './types.js'
 import { QueueWorker } from './worker.js'
@@ -125,7 +125,7 @@ export class JobService {
       get: (id, call) => inTurn(lookup(id), call, (manager) => manager.get(id)) as Promise<JobInfo<T> | null>,
       list,
       dead: (call) => list('dead', call),
-      retry: (id, call) => inTurn(change(id), call, (manager) => manager.retry(id)),
+      retry: (id, call) => inTurn(retry(id), call, (manager) => manager.retry(id)),
       cancel: (id, call) => inTurn(change(id), call, (manager) => manager.cancel(id)),
     }
   }
