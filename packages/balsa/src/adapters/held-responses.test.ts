@@ -1,6 +1,6 @@
 /** Each test keeps a session's write from reaching the store, and looks at what the client has received by then. */
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
@@ -95,6 +95,31 @@ describe('Express', () => {
     const url = await expressSite(store, (request, response) => [request.sessionStore.destroy('other'), response.send('sent')])
     const { release } = delayWrites(store)
     expect(await (await fetch(`${url}/act`)).text()).toBe('sent')
+    release()
+  })
+
+  it('server.close() sends a held response, and then closes its connection', async () => {
+    const store = await openStore()
+    let server: Server | undefined
+    const url = await expressSite(store, (request, response) => {
+      server = Reflect.get(request.socket, 'server')
+      request.sessionStore.destroy(request.sessionID)
+      response.send('sent')
+    })
+    const { started, release } = delayWrites(store)
+    const receiving = fetch(`${url}/act`).then((response) => response.text())
+    await started
+    await fetch(`${url}/user`)
+    const closing = new Promise((resolve) => server?.close(resolve))
+    release()
+    expect(await Promise.all([receiving, closing])).toEqual(['sent', undefined])
+  })
+
+  it('a held response that has not ended is destroyed at once', async () => {
+    const store = await openStore()
+    const url = await expressSite(store, (request, response) => [request.session.destroy(ignore), response.write('a'), response.destroy()])
+    const { release } = delayWrites(store)
+    await expect(fetch(`${url}/act`)).rejects.toThrow('fetch failed')
     release()
   })
 

@@ -37,6 +37,19 @@ function delayed<Given extends unknown[]>(output: Duplex, writes: Writes, send: 
   }
 }
 
+/** Like `delayChunks`. `server.close()` destroys each connection whose response has ended, so that must wait for the held bytes. */
+function delayConnection(socket: Socket): Writes {
+  const writes = delayChunks(socket)
+  const destroy = socket.destroy.bind(socket)
+  socket.destroy = (error) => {
+    const [response] = openResponses.get(socket) ?? []
+    if (error || writes.size === 0 || !response?.writableEnded) return destroy(error)
+    void Promise.allSettled(writes).then(() => setImmediate(destroy))
+    return socket
+  }
+  return writes
+}
+
 function holdUntil(writes: Writes, write: Promise<unknown>): void {
   const end = (): void => void writes.delete(write)
   writes.add(write)
@@ -69,7 +82,7 @@ export function holdResponse(request: HeldRequest | undefined, write: Promise<un
   if (request?.httpVersionMajor === 2 && typeof request.stream?.respond === 'function')
     holdUntil(sessionWrites.get(request.stream) ?? delayStream(request.stream), write)
   else if (request?.httpVersionMajor === 1 && request.upgrade !== true && request.socket instanceof Socket)
-    holdUntil(sessionWrites.get(request.socket) ?? delayChunks(request.socket), write)
+    holdUntil(sessionWrites.get(request.socket) ?? delayConnection(request.socket), write)
 }
 
 function track(output: Duplex, response: ServerResponse): void {
