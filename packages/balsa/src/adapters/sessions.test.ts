@@ -115,8 +115,10 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     await site.logIn()
     const [get, leaseInfo] = [vi.spyOn(site.store, 'get'), vi.spyOn(site.store, 'leaseInfo')]
     await site.visit()
-    const linearizable = get.mock.calls.filter(([, options]) => options?.consistency !== 'stale')
-    expect([linearizable.length, leaseInfo.mock.calls.map(([, options]) => options)]).toEqual([1, [{ consistency: 'stale' }]])
+    // Fastify's save must also notice a logout since the read.
+    const consistencies = library === 'Fastify' ? [undefined, 'stale'] : [undefined]
+    expect(get.mock.calls.map(([, options]) => options?.consistency)).toEqual(consistencies)
+    expect(leaseInfo.mock.calls.map(([, options]) => options)).toEqual([{ consistency: 'stale' }])
   })
 
   it('keeps a session for its whole lifetime after a request that wrote nothing', async () => {
