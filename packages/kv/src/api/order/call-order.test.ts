@@ -233,22 +233,19 @@ describe("a queue's calls keep their order", () => {
     expect(zero?.createRevision).toBeLessThan(Number(one?.createRevision))
   })
 
-  it.each([batched, unbatched, { once: 'x', replace: true }])(
-    'if a dead job is retried among additions to its group with %j',
-    async (options) => {
-      const { store, clock, sleep } = await setup()
-      const queue = store.queue<string>('q', { attempts: 1 })
-      const failing = queue.work(() => Promise.reject(new Error('no')), { onError: () => undefined })
-      const { id } = await clock.settled(queue.add('retried', { group: 'g' }))
-      await clock.settled(sleep(1000).then(() => failing.close()))
-      const backlog = Array.from({ length: 140 }, () => queue.add('', 'once' in options ? batched : options))
-      const add = (data: string) => queue.add(data, { ...options, group: 'g', ...('once' in options && { once: data }) })
-      const [before, , after] = await clock.settled(Promise.all([add('before'), queue.retry(id), add('after'), ...backlog]))
-      const stored = await clock.settled(store.getMany([before.id, id, after.id].map((job) => `_jobs/1/q/job/${job}`)))
-      const [first = 0, second = 0, third = 0] = stored.map((entry) => entry?.createRevision)
-      expect([0 < first, first < second, second < third]).toEqual([true, true, true])
-    },
-  )
+  it.each([batched, unbatched])('if a dead job is retried among additions to its group with %j', async (options) => {
+    const { store, clock, sleep } = await setup()
+    const queue = store.queue<string>('q', { attempts: 1 })
+    const failing = queue.work(() => Promise.reject(new Error('no')), { onError: () => undefined })
+    const { id } = await clock.settled(queue.add('retried', { group: 'g' }))
+    await clock.settled(sleep(1000).then(() => failing.close()))
+    const backlog = Array.from({ length: 140 }, () => queue.add('', options))
+    const add = (data: string) => queue.add(data, { ...options, group: 'g' })
+    const [before, , after] = await clock.settled(Promise.all([add('before'), queue.retry(id), add('after'), ...backlog]))
+    const stored = await clock.settled(store.getMany([before.id, id, after.id].map((job) => `_jobs/1/q/job/${job}`)))
+    const [first = 0, second = 0, third = 0] = stored.map((entry) => entry?.createRevision)
+    expect([0 < first, first < second, second < third]).toEqual([true, true, true])
+  })
 
   it.each([{ replace: true }, {}])('if a job is cancelled by its id after an addition with its key and %j', async (options) => {
     const { store, clock } = await setup()

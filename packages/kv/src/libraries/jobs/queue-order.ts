@@ -8,7 +8,7 @@ import { CallOrder } from '../../api/order/call-order.js'
 import { ALL_KEYS, type Footprint, reading, type Span, writing } from '../../api/order/footprint.js'
 import type { CallKind } from '../../api/order/ticket.js'
 import { turnOf } from '../../api/order/turn-of.js'
-import { coalesceOf, endOf, holderPath, type JobRecord, type Layout } from './layout.js'
+import { coalesceOf, endOf, groupOf, holderPath, type JobRecord, type Layout, linePrefix } from './layout.js'
 import type { JobKey } from './types.js'
 
 /** How many unbatched additions to one queue are in flight. More would fill the store's write queue, ahead of all other work. */
@@ -21,8 +21,6 @@ export interface QueueCall {
   readonly after?: readonly Span[]
   /** Calls that share one of these names begin their work in call order. */
   readonly starts?: readonly Span[]
-  /** Whether a call by id puts its job at the end of its group, so that `afterKeysOf` also waits for that group's additions. */
-  readonly joinsGroup?: boolean
 }
 
 /** What a call gets when its turn has come. */
@@ -41,17 +39,14 @@ interface Keys {
 const under = (prefix: string): Span => ({ from: prefix, to: endOf(prefix) })
 /** An id does not show its job's keys. So a call by key follows all changes by id, and a lookup by id all changes by key. */
 const [CHANGES_BY_ID, CHANGES_BY_KEY] = [under('id/'), under('key/')]
-/** An addition to a group likewise follows all retries. */
-const RETRIES = under('retry/')
 
 /** Tolerates a malformed selector, which the call itself refuses. */
 const pathsOf = (keys: Keys): string[] =>
   (['once', 'coalesce'] as const).flatMap((kind) => (typeof keys?.[kind] === 'string' ? holderPath(kind, keys[kind]) : []))
 
-const groupsOf = (keys: Keys): string[] => (typeof keys?.group === 'string' ? [`group/${keys.group}`] : [])
-
-/** Replacements only read their group's name, so that they run side by side. A retry finds them under this prefix. */
-const replacementsIn = (group: string): string => `replacing/${group}/`
+/** Names a group by its hash, which the ids of its jobs show too. */
+const groupsOf = (keys: Keys): string[] =>
+  typeof keys?.group === 'string' ? [`group/${linePrefix({ addedMs: 0, group: keys.group })}`] : []
 
 /** Batches keep the order of their additions, and so does the line of the unbatched ones. Between the two, an addition must wait. */
 export function addition(keys: Keys, way: 'batched' | 'unbatched'): QueueCall {
@@ -61,10 +56,7 @@ export function addition(keys: Keys, way: 'batched' | 'unbatched'): QueueCall {
   return {
     kind: 'write',
     footprint: writing(['plain', ...names, ...sent(way)]),
-    after: [
-      ...sent(way === 'batched' ? 'unbatched' : 'batched'),
-      ...(paths.length === 0 ? groupsOf(keys).map(() => RETRIES) : [CHANGES_BY_ID]),
-    ],
+    after: [...sent(way === 'batched' ? 'unbatched' : 'batched'), ...(paths.length === 0 ? [] : [CHANGES_BY_ID])],
     starts: names.map((name) => `waiting/${name}`),
   }
 }
@@ -72,15 +64,15 @@ export function addition(keys: Keys, way: 'batched' | 'unbatched'): QueueCall {
 /** Replaces or cancels a job. */
 export function change(selector: string | Keys): QueueCall {
   if (typeof selector === 'string') return { kind: 'update', footprint: writing([`id/${selector}`]) }
-  const writes = pathsOf(selector).flatMap((path) => [
-    path,
-    `key/${path}`,
-    ...groupsOf(selector).map((group) => replacementsIn(group) + path),
-  ])
+  const writes = pathsOf(selector).flatMap((path) => [path, `key/${path}`])
   return { kind: 'update', footprint: { reads: groupsOf(selector), writes }, after: [CHANGES_BY_ID] }
 }
 
-export const retry = (id: string): QueueCall => ({ kind: 'update', footprint: writing([`id/${id}`, `retry/${id}`]), joinsGroup: true })
+/** Like a replacement, a retry only reads its group's name. It keeps its place among additions, and many can run side by side. */
+export function retry(id: string): QueueCall {
+  if (typeof id !== 'string' || groupOf(id) === '') return change(id)
+  return { kind: 'update', footprint: { reads: [`group/${groupOf(id)}`], writes: [`id/${id}`] } }
+}
 
 export const lookup = (selector: string | JobKey): QueueCall => ({
   kind: 'read',
@@ -116,7 +108,7 @@ export class QueueOrder {
   /** Calls `work` when the call's turn has come. `work` must enforce the limits from then on. */
   async run<Result>(
     { id }: Pick<Layout, 'id'>,
-    { kind, footprint, after = [], starts = [], joinsGroup }: QueueCall,
+    { kind, footprint, after = [], starts = [] }: QueueCall,
     limits: CallLimits,
     work: (turn: QueueTurn) => Promise<Result>,
   ): Promise<Result> {
@@ -134,8 +126,7 @@ export class QueueOrder {
       return names.length === 0 ? null : turnOf(order, order.enterBefore(ticket, reading(names)), { ...limits, deadlineMs })
     }
     const afterKeysOf = async (record: JobRecord): Promise<void> => {
-      const additions = joinsGroup ? groupsOf(record).flatMap((group) => [group, under(replacementsIn(group))]) : []
-      await waitFor([...pathsOf({ once: record.once, coalesce: coalesceOf(record) }), ...additions])
+      await waitFor(pathsOf({ once: record.once, coalesce: coalesceOf(record) }))
     }
     try {
       if (ticket.blocker !== null) await turnOf(order, ticket, limits)
