@@ -79,7 +79,7 @@ function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolea
 /** Whether the follower responds, and its current round may still end in time. One slow round is usual after a start or a pause. */
 function mayCatchUp(state: CoreState, leadership: Leadership, id: MemberId): boolean {
   const progress = leadership.progress.get(id)
-  if (progress === undefined || !isReachable(state, progress)) return false
+  if (progress === undefined || progress.state === 'snapshot' || !isReachable(state, progress)) return false
   return !progress.catchUp.isCurrentOverdue(allowanceMs(state, progress), state.nowMs)
 }
 
