@@ -44,7 +44,7 @@ function delayConnection(socket: Socket): Writes {
   socket.destroy = (error) => {
     const [response] = openResponses.get(socket) ?? []
     if (error || writes.size === 0 || !response?.writableEnded) return destroy(error)
-    void Promise.allSettled(writes).then(() => setImmediate(destroy))
+    void Promise.allSettled(writes).then(() => setImmediate(() => socket.destroy()))
     return socket
   }
   return writes
