@@ -101,7 +101,7 @@ test('the console shows jobs, and retries and cancels them', { skip: chromiumPat
   await page.goto(`http://${endpoint}/console#jobs`)
   await page.getByLabel('Namespace').fill('shop/')
   await page.getByRole('button', { name: 'Open' }).click()
-  await row('Queues', 'mail').filter({ hasText: 'mail1–111' }).getByRole('link').click()
+  await row('Queues', 'mail').filter({ hasText: 'in shop/1–111' }).getByRole('link').click()
   assert.match(await row('Schedules', 'report').innerText(), /30 2 1 1 \* Europe\/Berlin\s+never\s+\d{4}-/)
   await row('Jobs', dead).getByText('550 no such user').first().click()
   await row('Jobs', dead).getByText('Payload').click()
