@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId } from '../base/types.js'
+import { asIndex, asMemberId } from '../base/types.js'
 import { memberOf } from '../testing/core/core-simulation-membership.test-support.js'
-import { ackFrom, heartbeatAnswer, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
+import { ackFrom, heartbeatAnswer, IsolatedCore, snapshotOf } from '../testing/core/isolated-core.test-support.js'
 import type { MembershipChange } from './membership-change.js'
 import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
@@ -125,6 +125,27 @@ describe('a voter whose last catch-up round was slow', () => {
     acknowledge(node, [2])
     expect(removeThird(node)).toEqual([])
     expect(node.core.configuration).toMatchObject({ voters: [1, 2] })
+  })
+
+  it('puts the quorum at risk while it receives a snapshot', () => {
+    const node = new IsolatedCore({
+      checkQuorum: false,
+      electionTimeoutMs: ELECTION_TIMEOUT_MS,
+      maxInflightMessages: 1,
+      absenceMs: 1000,
+    }).lead()
+    acknowledge(node, [2, 3])
+    for (const text of ['sent', 'not sent']) {
+      node.propose(text)
+      acknowledge(node, [3])
+    }
+    node.tick(2000)
+    node.step({ type: 'applied', index: asIndex(3) })
+    node.disk.writeSnapshot(snapshotOf(3, 1))
+    node.step({ type: 'snapshotTaken', meta: snapshotOf(3, 1), firstIndexToKeep: asIndex(4) })
+    node.receive(ackFrom(2, 1, 2))
+    expect(node.core.peers().find(({ id }) => id === 2)).toMatchObject({ state: 'snapshot' })
+    expect(removeThird(node)).toMatchObject([{ refused: 'QUORUM_AT_RISK' }])
   })
 
   it('puts the quorum at risk if it responds, but that round is slow too', () => {
