@@ -77,6 +77,7 @@ export const durability = [
       ],
     ],
     swarm: ['disk', 'default'],
+    tests: ['packages/raft/src/log/damage.test.ts'],
   },
   {
     key: 'F7',
