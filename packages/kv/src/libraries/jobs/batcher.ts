@@ -11,6 +11,8 @@ export interface BatchItem {
   readonly lane: string
   /** Items with the same line go in separate transactions, because their conditions would not see each other's writes. */
   readonly line?: string | undefined
+  /** The name of the token that the item moves or drops. Two such items in one transaction would both find the token in place. */
+  readonly token?: string
   /** An alternative to `build`, used after the line's first item in a transaction. Items of a line share one only if all have this. */
   readonly follow?: (() => Operation) | undefined
   /** Whether the operation is a transaction whose conditions nearly always hold, so that the batcher may flatten it. */
@@ -102,6 +104,7 @@ export class Batcher {
     const batch: Pending[] = []
     const operations: Operation[] = []
     const lines = new Map<string, BatchItem>()
+    const tokens = new Set<string | undefined>()
     let [bytes, size] = [0, 0]
     const turns = this.#turns
     const skipped: Lane[] = []
@@ -111,13 +114,14 @@ export class Batcher {
       const { item } = pending
       const first = item.line === undefined ? undefined : lines.get(item.line)
       const follow = first?.follow === undefined ? undefined : item.follow
-      if (first !== undefined && follow === undefined) {
+      if ((first !== undefined && follow === undefined) || tokens.has(item.token)) {
         skipped.push(...turns.splice(0, 1))
         continue
       }
       bytes += item.bytes ?? 0
       if (bytes > MAX_BYTES && batch.length > 0) break
       if (item.line !== undefined) lines.set(item.line, item)
+      if (item.token !== undefined) tokens.add(item.token)
       turns.shift()
       if (pending.next === null) this.#lanes.delete(item.lane)
       else {

@@ -61,7 +61,7 @@ export class Handover {
     const { layout, environment } = this.#context
     const held = { ...this.#requeued, revision }
     const send = async (operations: readonly Operation[]): Promise<readonly OperationResult[]> => {
-      const item = { lane: layout.id, line: layout.lineOf(held.name), build: () => ifHeld(layout, held, operations) }
+      const item = { lane: layout.id, line: layout.lineOf(held.name), token: held.name, build: () => ifHeld(layout, held, operations) }
       return resultsIn((await environment.writes.send(item)).result)
     }
     try {

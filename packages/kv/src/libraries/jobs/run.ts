@@ -360,6 +360,7 @@ export class Run {
       isLikely: true,
       lane: layout.id,
       line: layout.lineOf(held.name),
+      token: held.name,
       bytes: payload.length,
     }
     for (let failures = 0; !halted.aborted; failures++) {

@@ -197,7 +197,7 @@ export class QueueWorker implements Worker {
     const moves = [...removal, ...claim(layout, held, token), layout.read(`job/${id}`)]
     const build = (): Operation => when([isRegistered, layout.unchanged(held.path, held.revision)], moves)
     this.#busy += 1
-    const sent = environment.writes.send({ lane: layout.id, isLikely: true, build }).then(({ result, revision }) => {
+    const sent = environment.writes.send({ lane: layout.id, token: held.name, isLikely: true, build }).then(({ result, revision }) => {
       if (!succeeded(result)) {
         this.#release(1)
         return null
@@ -409,7 +409,7 @@ export class QueueWorker implements Worker {
         // A lost lease looks like a lost race for the token. That is safe: the watch reports it, and the next session rereads the tokens.
         const build = (): Operation => when([isRegistered, layout.unchanged(candidate.path, candidate.revision)], moves)
         const sent = writes
-          .send({ lane: layout.id, build, isLikely: view.workers.length === 1 })
+          .send({ lane: layout.id, token: candidate.name, build, isLikely: view.workers.length === 1 })
           .then(({ result, revision }) => settle(succeeded(result), revision))
         this.#track(sent, (error) => this.#claimFailed([candidate], 1, error))
       }
