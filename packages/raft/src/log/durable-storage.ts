@@ -75,6 +75,8 @@ export class DurableStorage implements Storage {
   readonly #writer: SegmentWriter
   readonly #options: DurableStorageOptions
   #tail: readonly Entry[]
+  /** The outcome of `replaceLog`, once it has been called. */
+  #replacement: Promise<void> | null = null
 
   private constructor(options: DurableStorageOptions, parts: OpenedParts) {
     this.#options = options
@@ -164,7 +166,11 @@ export class DurableStorage implements Storage {
         from,
         Math.min(to, onDisk) as LogIndex,
         maxBytes,
-      )
+      ).catch(async (error: unknown) => {
+        // A failed read stops the replica, which would abort the snapshot that replaces a destroyed log. End as the replacement does.
+        await this.#replacement
+        throw error
+      })
       if (generation !== this.#wal.generation) continue
       if (from < this.#wal.state.firstIndex) return []
       if (entries.length === 0) throw new BalsaError('CORRUPT', `entry ${from} cannot be found in the log of ${directory}`)
@@ -180,7 +186,8 @@ export class DurableStorage implements Storage {
 
   /** Replaces the log by a snapshot; see `Wal.replace`. Always rejects, with `ended` if it succeeded. */
   replaceLog(take: (lastIndex: LogIndex) => Promise<SnapshotMeta>, ended: BalsaError): Promise<void> {
-    return this.#wal.replace(take, ended)
+    this.#replacement = this.#wal.replace(take, ended)
+    return this.#replacement
   }
 
   /** How far the log is durable. The object is updated in place, so copy it to keep a value. */

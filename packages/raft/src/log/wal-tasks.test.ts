@@ -71,4 +71,15 @@ describe.each([DIRECTORY, '/wal'])('a log in %s', (walDirectory) => {
     for (const recovered of found.filter((each) => each !== null))
       expect(recovered).toMatchObject({ snapshot: { index: 9 }, lastIndex: 9, hardState: VOTE })
   })
+
+  it.each(['succeeds', 'fails'])('holds back a read of a truncated segment until the replacement %s', async (outcome) => {
+    const { disk, storage } = await filled()
+    await (await disk.open(`${walDirectory}/${(await segmentsOf(disk))[0]}`, 'readwrite')).truncate(0)
+    await expect(allEntries(storage, 1, 9)).rejects.toMatchObject({ code: 'CORRUPT' })
+    const [ended, failed] = [new BalsaError('IO_ERROR', 'replaced'), new BalsaError('CORRUPT', 'no snapshot')]
+    const take = (index: number) =>
+      outcome === 'fails' ? Promise.reject(failed) : storage.snapshots.write(describeSnapshot(index, 1), chunksOf(Uint8Array.of(1)))
+    const calls = [allEntries(storage, 1, 9), storage.replaceLog(take, ended), allEntries(storage, 1, 9)]
+    await Promise.all(calls.map((call) => expect(call).rejects.toBe(outcome === 'fails' ? failed : ended)))
+  })
 })
