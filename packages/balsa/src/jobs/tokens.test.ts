@@ -1,9 +1,12 @@
-/** A worker may claim a group's token while the run that requeued it is still dropping it, or giving it another priority. */
+/** Only one worker holds the token that lets a job run. */
+import type { Transaction } from '@balsa/kv'
 import { expect, it } from 'vitest'
 import { Deployment } from './instances.test-support.js'
+import { QUIET } from './queue.test-support.js'
 
 const JOBS = 30
 
+// The worker claims the token while the run that requeued it is still dropping it, or giving it another priority.
 it.each([
   ['is the last of its group', () => []],
   ['adds a successor with another priority', (n: number) => (n < JOBS ? [n + JOBS] : [])],
@@ -34,4 +37,35 @@ it.each([
     // An addition creates a token unless the group has a `line/` key, so a token without that key soon has a rival.
     expect(namesIn('todo', 'working'), `at revision ${revision}`).toEqual(namesIn('line'))
   }
+})
+
+it.each([
+  { limit: 1, losesLease: true, runner: 'other' },
+  { limit: Infinity, losesLease: true, runner: 'other' },
+  { limit: 1, losesLease: false, runner: 'slow' },
+  { limit: Infinity, losesLease: false, runner: 'slow' },
+])('a late response to a claim starts the job only if the lease has lasted: %o', async ({ limit, losesLease, runner }) => {
+  const deployment = new Deployment()
+  const instances = { slow: deployment.start(), other: deployment.start() }
+  const { slow, other } = instances
+  const started: string[] = []
+  const work = (name: keyof typeof instances) =>
+    instances[name].store.queue('q', { limit }).work(() => instances[name].sleep(60_000 * started.push(name)), QUIET)
+  // Delay the responses to the claim and to the job's read, so that the worker has time to register again.
+  const transaction = slow.store.transaction.bind(slow.store)
+  Object.assign(slow.store, {
+    async transaction(request: Transaction) {
+      const result = await transaction(request)
+      if (/q\/(working|job)\//.test(JSON.stringify(request, ['success', 'key']))) await slow.sleep(5000)
+      return result
+    },
+  })
+  await deployment.done(other.store.queue('q').add(1))
+  work('slow')
+  await deployment.pass(500)
+  const { entries } = await deployment.done(other.store.range({ prefix: '_jobs/1/q/worker/' }))
+  if (losesLease) await deployment.done(other.store.revokeLease(entries[0]?.lease ?? 0n))
+  work('other')
+  await deployment.pass(20_000)
+  expect(started).toEqual([runner])
 })

@@ -174,7 +174,7 @@ export class QueueWorker implements Worker {
     const start = ({ result, revision }: BatchResult): void => {
       if (!succeeded(result)) return this.#release(1)
       const record = JSON.parse(job.value) as JobRecord
-      this.#start({ path, name: job.id, revision, token }, { id: job.id, createRevision: revision, record, isLast: true })
+      this.#start({ path, name: job.id, revision, token }, { id: job.id, createRevision: revision, record, isLast: true }, isRegistered)
     }
     const group = groupOf(job.id)
     const success = [storeJob(layout, job), layout.put(path, JSON.stringify(token))]
@@ -205,7 +205,7 @@ export class QueueWorker implements Worker {
       const [entry] = entriesIn(resultsIn(result).at(-1))
       const record = entry?.createRevision === createRevision ? recordOf<JobRecord>(entry) : null
       heads.remaining(groupOf(id), token.after)
-      this.#start({ ...held, revision, token }, record && { id, createRevision, record, isLast: next.isLast })
+      this.#start({ ...held, revision, token }, record && { id, createRevision, record, isLast: next.isLast }, isRegistered)
       return resultsIn(result)
     })
     this.#track(sent, (error) => this.#claimFailed([], 1, error))
@@ -400,7 +400,8 @@ export class QueueWorker implements Worker {
       return {
         candidate,
         moves: claim(layout, candidate, token),
-        settle: (isWon, revision) => (isWon ? this.#start({ path: `working/${name}`, name, revision, token }, null) : this.#release(1)),
+        settle: (isWon, revision) =>
+          isWon ? this.#start({ path: `working/${name}`, name, revision, token }, null, isRegistered) : this.#release(1),
       }
     }
     if (this.#context.policy.limit === Infinity) {
@@ -473,7 +474,7 @@ export class QueueWorker implements Worker {
     const state = this.#state
     const drainer = state.type === 'serving' ? (state.view.workers[0] ?? this.#id) : null
     for (const candidate of candidates) {
-      if (drainer === this.#id || this.#isMine(candidate)) this.#start(candidate, null, true)
+      if (drainer === this.#id || this.#isMine(candidate)) this.#start(candidate, null, null)
       else {
         if (state.type === 'serving') state.pausedUntilMs = this.#environment.clock.now() + FULL_PAUSE_MS
         this.#putBack([candidate])
@@ -481,7 +482,9 @@ export class QueueWorker implements Worker {
     }
   }
 
-  #start(held: TokenEntry, known: HeadJob | null, isStoreFull = false): void {
+  /** `registration` is the condition under which the token was claimed. It is null if the store is too full for a claim. */
+  #start(held: TokenEntry, known: HeadJob | null, registration: Condition | null): void {
+    const isStoreFull = registration === null
     invariant(isStoreFull || this.#isMine(held), 'a running job has a claim, unless the store is full', { path: held.path })
     let hasSlot = true
     const onIdle = (): void => {
@@ -490,6 +493,8 @@ export class QueueWorker implements Worker {
     }
     const run = new Run(this.#context, held, onIdle)
     this.#runs.add(run)
+    // If the lease ended before the claim's response came, another worker may have the token. A new lease does not bring it back.
+    if (!isStoreFull && registration !== this.#presence.isRegistered) run.interrupt('outage', lostLease())
     const end = (): void => {
       this.#runs.delete(run)
       onIdle()
