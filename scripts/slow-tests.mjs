@@ -28,6 +28,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/jobs/quota.test.ts',
   'packages/balsa/src/jobs/scenarios.test.ts',
   'packages/balsa/src/jobs/schedules.test.ts',
+  'packages/balsa/src/jobs/tokens.test.ts',
   'packages/balsa/src/keyv.test.ts',
   'packages/balsa/src/open-store.test.ts',
   'packages/balsa/src/replicate/field-rules.test.ts',

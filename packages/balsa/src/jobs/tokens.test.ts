@@ -1,10 +1,29 @@
 /** Only one worker holds the token that lets a job run. */
 import type { Transaction } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+import type { AppInstance } from '@balsa/sim/internal'
 import { expect, it } from 'vitest'
 import { Deployment } from './instances.test-support.js'
 import { QUIET } from './queue.test-support.js'
 
 const JOBS = 30
+
+/** Holds back the response to each transaction with a matching key until `wait` resolves. */
+function holdResponses({ store }: AppInstance, keys: RegExp, wait: () => unknown): void {
+  const transaction = store.transaction.bind(store)
+  Object.assign(store, {
+    async transaction(request: Transaction) {
+      const result = await transaction(request)
+      if (keys.test(JSON.stringify(request, ['success', 'key']))) await wait()
+      return result
+    },
+  })
+}
+
+async function revokeWorker({ store }: AppInstance, queue: string): Promise<void> {
+  const { entries } = await store.range({ prefix: `_jobs/1/${queue}/worker/` })
+  await store.revokeLease(entries[0]?.lease ?? 0n)
+}
 
 // The worker claims the token while the run that requeued it is still dropping it, or giving it another priority.
 it.each([
@@ -52,20 +71,56 @@ it.each([
   const work = (name: keyof typeof instances) =>
     instances[name].store.queue('q', { limit }).work(() => instances[name].sleep(60_000 * started.push(name)), QUIET)
   // Delay the responses to the claim and to the job's read, so that the worker has time to register again.
-  const transaction = slow.store.transaction.bind(slow.store)
-  Object.assign(slow.store, {
-    async transaction(request: Transaction) {
-      const result = await transaction(request)
-      if (/q\/(working|job)\//.test(JSON.stringify(request, ['success', 'key']))) await slow.sleep(5000)
-      return result
-    },
-  })
+  holdResponses(slow, /q\/(working|job)\//, () => slow.sleep(5000))
   await deployment.done(other.store.queue('q').add(1))
   work('slow')
   await deployment.pass(500)
-  const { entries } = await deployment.done(other.store.range({ prefix: '_jobs/1/q/worker/' }))
-  if (losesLease) await deployment.done(other.store.revokeLease(entries[0]?.lease ?? 0n))
+  if (losesLease) await deployment.done(revokeWorker(other, 'q'))
   work('other')
   await deployment.pass(20_000)
   expect(started).toEqual([runner])
+})
+
+it('a job keeps its turn if the watch fails during its claim', async () => {
+  const deployment = new Deployment()
+  const instance = deployment.start()
+  const { store } = instance
+  const watch = store.watch.bind(store)
+  const next = async () => {
+    await instance.sleep(500)
+    Object.assign(store, { watch })
+    throw new BalsaError('UNAVAILABLE', 'the watch has failed')
+  }
+  Object.assign(store, { watch: () => ({ [Symbol.asyncIterator]: () => ({ next }) }) })
+  holdResponses(instance, /working\//, () => instance.sleep(2000))
+  const queue = store.queue<number>('q', { limit: 1 })
+  for (const n of [1, 2]) await deployment.done(queue.add(n))
+  const started: number[] = []
+  queue.work(({ data }) => started.push(data), QUIET)
+  await deployment.until(() => started.length === 2)
+  expect(started).toEqual([1, 2])
+})
+
+it('with missed: skip, a late tick is dropped if it was claimed before but never began', async () => {
+  const deployment = new Deployment(undefined, 1)
+  const instance = deployment.start()
+  let outage: Promise<void> | undefined
+  holdResponses(instance, /working\//, () => (outage ??= revokeWorker(instance, 'cron:tick').then(() => instance.sleep(70_000))))
+  const minutes: number[] = []
+  instance.store.cron('tick', '1,3 0 * * *', { missed: 'skip', ...QUIET }, ({ scheduledAt }) => minutes.push(scheduledAt.getUTCMinutes()))
+  await deployment.pass(190_000)
+  expect(minutes).toEqual([3])
+})
+
+it("with missed: skip, a tick does not begin if its run has ended while it asked for the store's time", async () => {
+  const deployment = new Deployment(undefined, 1)
+  const instance = deployment.start()
+  const { store } = instance
+  holdResponses(instance, /working\//, () => (instance.clockStepMs = 120_000))
+  const get = store.get.bind(store)
+  Object.assign(store, { get: (...given: Parameters<typeof get>) => instance.sleep(5000).then(() => get(...given)) })
+  const attempts: number[] = []
+  store.cron('tick', '1 0 * * *', { missed: 'skip', timeoutMs: 1000, ...QUIET }, ({ attempt }) => attempts.push(attempt))
+  await deployment.pass(90_000)
+  expect(attempts).toEqual([2])
 })

@@ -140,7 +140,7 @@ export class Run {
       if (!succeeded((await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })).result))
         return void (await this.#finish(job))
     }
-    if (this.#interruption !== null || !this.#context.mayStart(this.held)) return this.#park(job, token)
+    if (this.#interruption !== null || !this.#context.mayStart(this.held)) return this.#park(job, stored)
     await this.#record(job, token, await this.#handle(job, token))
     if (this.#correction === null) return
     this.#onIdle()

@@ -144,6 +144,7 @@ export class Schedule {
     const isLateAt = (timeMs: number): boolean => timeMs - scheduledAtMs > LATE_MS
     // The store must agree, or an instance with a fast clock would drop every tick.
     if (this.#rule.missed === 'skip' && !isRepeat && isLateAt(environment.wallMs()) && isLateAt(await this.#storeTimeMs())) return
+    if (job.signal.aborted) throw job.signal.reason
     const started: Operation = {
       type: 'put',
       key: layout.key('started'),

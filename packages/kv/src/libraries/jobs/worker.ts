@@ -93,6 +93,8 @@ export class QueueWorker implements Worker {
   #hasSuspect = false
   /** Other workers' jobs are recovered from this time on. Infinity from an outage until the next session. */
   #recoverFromMs = -Infinity
+  /** How often this worker has lost its lease. */
+  #losses = 0
   #maxClaims = MAX_CLAIMS
   #isPumpDue = false
   #onStopped: (error: BalsaError | null) => void = () => undefined
@@ -124,6 +126,7 @@ export class QueueWorker implements Worker {
       value: () => '',
       serve: (signal) => this.#serve(signal),
       onLost: (reason, hasStalled) => {
+        this.#losses += 1
         if (!hasStalled) this.#recoverFromMs = Infinity
         for (const run of this.#runs) run.interrupt(hasStalled ? 'stalled' : 'outage', reason)
       },
@@ -171,10 +174,11 @@ export class QueueWorker implements Worker {
     const token: Token = { priority: job.record.priority, worker: this.#id, startedMs: wallMs }
     const path = `working/${job.id}`
     this.#busy += 1
+    const losses = this.#losses
     const start = ({ result, revision }: BatchResult): void => {
       if (!succeeded(result)) return this.#release(1)
       const record = JSON.parse(job.value) as JobRecord
-      this.#start({ path, name: job.id, revision, token }, { id: job.id, createRevision: revision, record, isLast: true }, isRegistered)
+      this.#start({ path, name: job.id, revision, token }, { id: job.id, createRevision: revision, record, isLast: true }, losses)
     }
     const group = groupOf(job.id)
     const success = [storeJob(layout, job), layout.put(path, JSON.stringify(token))]
@@ -197,6 +201,7 @@ export class QueueWorker implements Worker {
     const moves = [...removal, ...claim(layout, held, token), layout.read(`job/${id}`)]
     const build = (): Operation => when([isRegistered, layout.unchanged(held.path, held.revision)], moves)
     this.#busy += 1
+    const losses = this.#losses
     const sent = environment.writes.send({ lane: layout.id, token: held.name, isLikely: true, build }).then(({ result, revision }) => {
       if (!succeeded(result)) {
         this.#release(1)
@@ -205,7 +210,7 @@ export class QueueWorker implements Worker {
       const [entry] = entriesIn(resultsIn(result).at(-1))
       const record = entry?.createRevision === createRevision ? recordOf<JobRecord>(entry) : null
       heads.remaining(groupOf(id), token.after)
-      this.#start({ ...held, revision, token }, record && { id, createRevision, record, isLast: next.isLast }, isRegistered)
+      this.#start({ ...held, revision, token }, record && { id, createRevision, record, isLast: next.isLast }, losses)
       return resultsIn(result)
     })
     this.#track(sent, (error) => this.#claimFailed([], 1, error))
@@ -394,6 +399,7 @@ export class QueueWorker implements Worker {
     const isRegistered = this.#presence.isRegistered
     if (isRegistered === null) return this.#runUnclaimed(candidates)
     const startedMs = this.#environment.wallMs()
+    const losses = this.#losses
     const claimOf = (candidate: Candidate): Claim => {
       const token = Object.assign({}, candidate.token, { worker: this.#id, startedMs })
       const { name } = candidate
@@ -401,7 +407,7 @@ export class QueueWorker implements Worker {
         candidate,
         moves: claim(layout, candidate, token),
         settle: (isWon, revision) =>
-          isWon ? this.#start({ path: `working/${name}`, name, revision, token }, null, isRegistered) : this.#release(1),
+          isWon ? this.#start({ path: `working/${name}`, name, revision, token }, null, losses) : this.#release(1),
       }
     }
     if (this.#context.policy.limit === Infinity) {
@@ -482,9 +488,9 @@ export class QueueWorker implements Worker {
     }
   }
 
-  /** `registration` is the condition under which the token was claimed. It is null if the store is too full for a claim. */
-  #start(held: TokenEntry, known: HeadJob | null, registration: Condition | null): void {
-    const isStoreFull = registration === null
+  /** `losses` is the value of `#losses` when the claim was made. It is null if the store is too full for a claim. */
+  #start(held: TokenEntry, known: HeadJob | null, losses: number | null): void {
+    const isStoreFull = losses === null
     invariant(isStoreFull || this.#isMine(held), 'a running job has a claim, unless the store is full', { path: held.path })
     let hasSlot = true
     const onIdle = (): void => {
@@ -494,7 +500,7 @@ export class QueueWorker implements Worker {
     const run = new Run(this.#context, held, onIdle)
     this.#runs.add(run)
     // If the lease ended before the claim's response came, another worker may have the token. A new lease does not bring it back.
-    if (!isStoreFull && registration !== this.#presence.isRegistered) run.interrupt('outage', lostLease())
+    if (!isStoreFull && losses !== this.#losses) run.interrupt('outage', lostLease())
     const end = (): void => {
       this.#runs.delete(run)
       onIdle()
