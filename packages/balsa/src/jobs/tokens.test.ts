@@ -124,3 +124,95 @@ it("with missed: skip, a tick does not begin if its run has ended while it asked
   await deployment.pass(90_000)
   expect(attempts).toEqual([2])
 })
+
+it.each([
+  ['its claim', /working\//],
+  ['the write that frees the key', /pending\//],
+])('a job keeps its coalesce key if its worker closes during %s', async (_, keys) => {
+  const deployment = new Deployment()
+  const instance = deployment.start()
+  const queue = instance.store.queue<number>('q')
+  const { id } = await deployment.done(queue.add(1, { coalesce: 'k' }))
+  holdResponses(instance, keys, () => instance.sleep(1000))
+  const started: number[] = []
+  const worker = queue.work(({ data }) => started.push(data), QUIET)
+  await deployment.pass(500)
+  await deployment.done(worker.close())
+  expect(started).toEqual([])
+  expect(await deployment.done(queue.add(2, { coalesce: 'k' }))).toMatchObject({ id, added: false })
+})
+
+it.each(['has run before', 'has lost it to a later job'])('a job that is handed back takes no coalesce key if it %s', async (history) => {
+  const deployment = new Deployment()
+  const instance = deployment.start()
+  const queue = deployment.start().store.queue<number>('q')
+  const first = await deployment.done(queue.add(1, { coalesce: 'k' }))
+  const work = () => instance.store.queue('q').work(() => instance.sleep(60_000), QUIET)
+  if (history === 'has run before') {
+    const earlier = work()
+    await deployment.pass(500)
+    await deployment.done(earlier.close({ graceMs: 0 }))
+  }
+  holdResponses(instance, /pending\//, () => instance.sleep(1000))
+  const worker = work()
+  await deployment.pass(500)
+  if (history !== 'has run before') await deployment.done(queue.add(2, { coalesce: 'k' }))
+  await deployment.done(worker.close())
+  const last = await deployment.done(queue.add(3, { coalesce: 'k' }))
+  expect(last.id).not.toBe(first.id)
+  expect(last.added).toBe(history === 'has run before')
+})
+
+/** Refuses the instance's first claim after `delayMs`, like a store that was full for a moment. */
+function refuseClaim(instance: AppInstance, delayMs: number): void {
+  const { store } = instance
+  const transaction = store.transaction.bind(store)
+  Object.assign(store, {
+    async transaction(request: Transaction) {
+      if (!JSON.stringify(request, ['success', 'key']).includes('working/')) return transaction(request)
+      Object.assign(store, { transaction })
+      await instance.sleep(delayMs)
+      throw new BalsaError('NO_SPACE', 'the store is full')
+    },
+  })
+}
+
+it.each([
+  { delayMs: 3000, expected: ['other starts'] },
+  { delayMs: 0, expected: ['refused starts', 'other starts', 'refused aborts with LEASE_LOST'] },
+])('a run without a claim gives way to a claim, when NO_SPACE takes $delayMs ms', async ({ delayMs, expected }) => {
+  const deployment = new Deployment(undefined, 1)
+  const instances = { refused: deployment.start(), other: deployment.start() }
+  const events: string[] = []
+  const work = (name: keyof typeof instances) =>
+    instances[name].store.queue('q').work(({ signal }) => {
+      events.push(`${name} starts`)
+      signal.addEventListener('abort', () => events.push(`${name} aborts with ${signal.reason.code}`))
+      return instances[name].sleep(60_000)
+    }, QUIET)
+  refuseClaim(instances.refused, delayMs)
+  await deployment.done(instances.other.store.queue('q').add(1))
+  work('refused')
+  await deployment.pass(2500)
+  work('other')
+  await deployment.pass(2000)
+  expect(events).toEqual(expected)
+})
+
+it('a run without a claim is not aborted while it has no rival, or by its own commit', async () => {
+  const deployment = new Deployment()
+  const instance = deployment.start()
+  const queue = instance.store.queue('q')
+  await deployment.done(queue.add(1))
+  holdResponses(instance, /result/, () => instance.sleep(3000))
+  refuseClaim(instance, 0)
+  const signals: AbortSignal[] = []
+  queue.work(async (job) => {
+    await instance.sleep(3000)
+    await job.commit([{ type: 'delete', key: 'result' }])
+    await instance.sleep(3000)
+    signals.push(job.signal)
+  }, QUIET)
+  await deployment.pass(15_000)
+  expect(signals.map(({ aborted }) => aborted)).toEqual([false])
+})

@@ -87,6 +87,14 @@ export function stopCoalescing(layout: Layout, id: string, record: JobRecord): O
   return coalesce === undefined ? [] : [freeKey(layout, holderPath('coalesce', coalesce), id)]
 }
 
+/** Undoes `stopCoalescing`, unless a later job has taken the key. */
+export function resumeCoalescing(layout: Layout, id: string, record: JobRecord): Operation[] {
+  const coalesce = coalesceOf(record)
+  if (coalesce === undefined) return []
+  const path = holderPath('coalesce', coalesce)
+  return [when([layout.unchanged(path, 0)], [layout.put(path, id)])]
+}
+
 export const dropGuard = (layout: Layout, id: string, { once }: JobRecord): Operation[] =>
   typeof once === 'string' ? [freeKey(layout, guardPath(once), id)] : []
 

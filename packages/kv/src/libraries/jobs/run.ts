@@ -24,7 +24,18 @@ import {
   type TokenEntry,
   when,
 } from './layout.js'
-import { dropGuard, dropIfEmpty, dropToken, ifHeld, park, putsKey, restoreGuard, stopCoalescing, unindexJob } from './moves.js'
+import {
+  dropGuard,
+  dropIfEmpty,
+  dropToken,
+  ifHeld,
+  park,
+  putsKey,
+  restoreGuard,
+  resumeCoalescing,
+  stopCoalescing,
+  unindexJob,
+} from './moves.js'
 import { checkJobCall, defaultBackoffMs, type Policy } from './options.js'
 import { describe, type Reporter } from './reporter.js'
 import type { Job } from './types.js'
@@ -109,6 +120,10 @@ export class Run {
     return kind !== undefined && kind !== 'stalled' && kind !== 'outage'
   }
 
+  get #mayStart(): boolean {
+    return this.#interruption === null && this.#context.mayStart(this.held)
+  }
+
   interrupt(kind: Interruption, reason: unknown): void {
     if (this.#isEnded) return
     this.#interruption = { kind, reason }
@@ -119,6 +134,15 @@ export class Run {
   cancel(id: string): void {
     if (this.#job === null) (this.#cancelled ??= []).push(id)
     else if (this.#job.id === id) this.interrupt('cancelled', new BalsaError('ABORTED', `job ${id} was cancelled`))
+  }
+
+  /** Interrupts the run because its token has moved, unless the run itself may have moved it. */
+  loseToken(): void {
+    if (this.#interruption !== null || this.#commit !== null || this.#isCommitted || this.#isOver) return
+    this.interrupt(
+      'outage',
+      new BalsaError('LEASE_LOST', 'the store was too full to claim the job, which has since been taken over or cancelled'),
+    )
   }
 
   /** Runs the job. `known` saves the read if the claim has returned the job. Rejects only if the job cannot be read. */
@@ -135,16 +159,31 @@ export class Run {
     const token: Token = Object.assign({}, stored, { job: job.id })
     const settingAside = this.#setAsideIfNotRunnable(job, token)
     if (settingAside !== null) return settingAside
-    if (coalesceOf(job.record) !== undefined) {
-      const start = when([isStored(layout, job)], stopCoalescing(layout, job.id, job.record))
-      if (!succeeded((await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })).result))
-        return void (await this.#finish(job))
+    let hasFreedKey = false
+    if (coalesceOf(job.record) !== undefined && this.#mayStart) {
+      const start = when(this.#isHeld(job), stopCoalescing(layout, job.id, job.record))
+      const { result } = await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })
+      if (!succeeded(result)) return void (await this.#finish(job))
+      hasFreedKey = succeeded(resultsIn(result)[0])
     }
-    if (this.#interruption !== null || !this.#context.mayStart(this.held)) return this.#park(job, stored)
+    if (!this.#mayStart) return this.#handBack(job, hasFreedKey)
     await this.#record(job, token, await this.#handle(job, token))
     if (this.#correction === null) return
     this.#onIdle()
     await this.#correction
+  }
+
+  /** Returns the conditions that the claim holds and that the job has not been cancelled. */
+  #isHeld(job: HeadJob): Condition[] {
+    const { layout } = this.#context
+    return [layout.unchanged(this.held.path, this.held.revision), isStored(layout, job)]
+  }
+
+  /** Requeues a job whose handler has not begun. The job takes back the `coalesce` key that this run has freed. */
+  async #handBack(job: HeadJob, hasFreedKey: boolean): Promise<void> {
+    const { layout } = this.#context
+    if (hasFreedKey) await this.#settle([when([isStored(layout, job)], resumeCoalescing(layout, job.id, job.record))], null)
+    await this.#park(job, this.held.token)
   }
 
   /** Makes the job a dead letter if it has failed for good, or requeues it if it is not its turn. Returns null if it may run. */
@@ -406,7 +445,7 @@ export class Run {
   async #commitWrites(job: HeadJob, conditions: readonly Condition[], writes: readonly Operation[]): Promise<TransactionResult> {
     const { environment, layout, halted } = this.#context
     const { held } = this
-    const isHeld = [layout.unchanged(held.path, held.revision), isStored(layout, job)]
+    const isHeld = this.#isHeld(job)
     const { once } = job.record
     // An addition's conditions see the state before the commit. If it has this job's `once` key, the guard must be gone by then.
     const isGuarded = typeof once !== 'string' || !putsKey(writes, layout.key(guardPath(once)))

@@ -27,6 +27,7 @@ import { evictPredecessors, moveBack } from './recovery.js'
 import { Reporter } from './reporter.js'
 import { Run, type RunContext, UNWIND_MS } from './run.js'
 import type { Worker } from './types.js'
+import { startUnclaimed } from './unclaimed.js'
 import { QueueView } from './view.js'
 import { type Candidate, candidateOf } from './window.js'
 
@@ -507,7 +508,8 @@ export class QueueWorker implements Worker {
       this.#wake()
       this.#checkDrained()
     }
-    run.start(known).then(end, (error: unknown) => {
+    const running = isStoreFull ? startUnclaimed(this.#context, run) : run.start(known)
+    running.then(end, (error: unknown) => {
       end()
       this.#presence.restart(error)
     })
