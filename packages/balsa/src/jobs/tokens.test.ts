@@ -187,7 +187,7 @@ it.each([
   const work = (name: keyof typeof instances) =>
     instances[name].store.queue('q').work(({ signal }) => {
       events.push(`${name} starts`)
-      signal.addEventListener('abort', () => events.push(`${name} aborts with ${signal.reason.code}`))
+      signal.addEventListener('abort', () => events.push(`${name} aborts with ${(signal.reason as BalsaError).code}`))
       return instances[name].sleep(60_000)
     }, QUIET)
   refuseClaim(instances.refused, delayMs)
@@ -215,4 +215,19 @@ it('a run without a claim is not aborted while it has no rival, or by its own co
   }, QUIET)
   await deployment.pass(15_000)
   expect(signals.map(({ aborted }) => aborted)).toEqual([false])
+})
+
+it.each([{}, { group: 'g' }])('cancel aborts a run without a claim, and the next job runs: %o', async (options) => {
+  const deployment = new Deployment()
+  const instance = deployment.start()
+  const queue = instance.store.queue<number>('q')
+  const { id } = await deployment.done(queue.add(1, options))
+  await deployment.done(queue.add(2, options))
+  refuseClaim(instance, 0)
+  const signals: AbortSignal[] = []
+  queue.work(({ signal }) => instance.sleep(60_000 * signals.push(signal)), QUIET)
+  await deployment.pass(500)
+  await deployment.done(queue.cancel(id))
+  await deployment.pass(3000)
+  expect(signals.map(({ reason }) => reason)).toMatchObject([{ code: 'ABORTED' }, undefined])
 })

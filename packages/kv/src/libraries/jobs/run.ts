@@ -120,6 +120,11 @@ export class Run {
     return kind !== undefined && kind !== 'stalled' && kind !== 'outage'
   }
 
+  /** The id of the job, from its read until the run begins to write its commit or its handler's outcome. Null at other times. */
+  get unfinishedId(): string | null {
+    return this.#commit !== null || this.#isCommitted || this.#isOver ? null : (this.#job?.id ?? null)
+  }
+
   get #mayStart(): boolean {
     return this.#interruption === null && this.#context.mayStart(this.held)
   }
@@ -136,15 +141,6 @@ export class Run {
     else if (this.#job.id === id) this.interrupt('cancelled', new BalsaError('ABORTED', `job ${id} was cancelled`))
   }
 
-  /** Interrupts the run because its token has moved, unless the run itself may have moved it. */
-  loseToken(): void {
-    if (this.#interruption !== null || this.#commit !== null || this.#isCommitted || this.#isOver) return
-    this.interrupt(
-      'outage',
-      new BalsaError('LEASE_LOST', 'the store was too full to claim the job, which has since been taken over or cancelled'),
-    )
-  }
-
   /** Runs the job. `known` saves the read if the claim has returned the job. Rejects only if the job cannot be read. */
   async start(known: HeadJob | null): Promise<void> {
     const { environment, layout } = this.#context
@@ -159,14 +155,15 @@ export class Run {
     const token: Token = Object.assign({}, stored, { job: job.id })
     const settingAside = this.#setAsideIfNotRunnable(job, token)
     if (settingAside !== null) return settingAside
-    let hasFreedKey = false
+    let restoreKey: Operation[] = []
     if (coalesceOf(job.record) !== undefined && this.#mayStart) {
       const start = when(this.#isHeld(job), stopCoalescing(layout, job.id, job.record))
       const { result } = await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })
       if (!succeeded(result)) return void (await this.#finish(job))
-      hasFreedKey = succeeded(resultsIn(result)[0])
+      const hasFreedKey = succeeded(resultsIn(result)[0])
+      if (hasFreedKey) restoreKey = [when([isStored(layout, job)], resumeCoalescing(layout, job.id, job.record))]
     }
-    if (!this.#mayStart) return this.#handBack(job, hasFreedKey)
+    if (!this.#mayStart) return this.#park(job, stored, undefined, restoreKey)
     await this.#record(job, token, await this.#handle(job, token))
     if (this.#correction === null) return
     this.#onIdle()
@@ -177,13 +174,6 @@ export class Run {
   #isHeld(job: HeadJob): Condition[] {
     const { layout } = this.#context
     return [layout.unchanged(this.held.path, this.held.revision), isStored(layout, job)]
-  }
-
-  /** Requeues a job whose handler has not begun. The job takes back the `coalesce` key that this run has freed. */
-  async #handBack(job: HeadJob, hasFreedKey: boolean): Promise<void> {
-    const { layout } = this.#context
-    if (hasFreedKey) await this.#settle([when([isStored(layout, job)], resumeCoalescing(layout, job.id, job.record))], null)
-    await this.#park(job, this.held.token)
   }
 
   /** Makes the job a dead letter if it has failed for good, or requeues it if it is not its turn. Returns null if it may run. */
@@ -312,13 +302,15 @@ export class Run {
     }
   }
 
-  async #park(job: HeadJob, counts: Token, dueMs?: number): Promise<void> {
+  /** Requeues the token, and writes `others` in the same transaction. */
+  async #park(job: HeadJob, counts: Token, dueMs?: number, others: readonly Operation[] = []): Promise<void> {
     const { layout, environment } = this.#context
     const token = { ...counts, priority: job.record.priority }
     const at = (timeMs?: number): Operation[] => park(layout, this.held, token, environment.wallMs(), timeMs)
     // If the job has just been cancelled, its delay must not hold back the rest of its line.
     const holdsBack = dueMs !== undefined && groupOf(job.id) !== ''
-    await this.#settle(holdsBack ? [when([isStored(layout, job)], at(dueMs), at())] : at(dueMs), { token, dueMs })
+    const moves = holdsBack ? [when([isStored(layout, job)], at(dueMs), at())] : at(dueMs)
+    await this.#settle([...moves, ...others], { token, dueMs })
   }
 
   async #markDead(job: HeadJob, token: Token, error: unknown): Promise<void> {

@@ -1,23 +1,35 @@
-/** Runs a job whose claim a full store has refused. Another worker can claim that job as soon as there is space again. */
+/** Runs a job whose claim a full store has refused. Nothing records that run, so neither `cancel` nor another worker knows of it. */
+import { BalsaError } from '@balsa/raft'
 import type { Run, RunContext } from './run.js'
 
-/** How often the worker reads the token during the run. Its view does not have all tokens, and misses changes between sessions. */
+/** How often the worker reads the token and the job during the run. Its view has no jobs, and misses changes between sessions. */
 const CHECK_MS = 1000
 
-/** Starts the run unless its token has moved, and interrupts it if the token moves later. */
+/** Starts the run unless its token has moved. Interrupts it if the token moves later, or if the job is deleted. */
 export async function startUnclaimed({ environment, layout, halted }: RunContext, run: Run): Promise<void> {
   const { store, clock } = environment
-  const { path, revision } = run.held
-  const hasMoved = async (): Promise<boolean> => (await store.get(layout.key(path), { signal: halted }))?.modRevision !== revision
-  if (await hasMoved()) return
+  const revisionOf = async (path: string): Promise<number | undefined> =>
+    (await store.range(layout.key(path), { keysOnly: true, signal: halted })).entries[0]?.modRevision
+  const hasTokenMoved = async (): Promise<boolean> => (await revisionOf(run.held.path)) !== run.held.revision
+  if (await hasTokenMoved()) return
 
-  let isRunning = true
   const check = async (): Promise<void> => {
-    // The worker's session reports an outage. The next check tries again.
-    if (await hasMoved().catch(() => false)) run.loseToken()
-    if (isRunning && !halted.aborted) timer = clock.setTimer(CHECK_MS, () => void check())
+    const id = run.unfinishedId
+    if (id === null) return
+    const hasMoved = await hasTokenMoved()
+    const isGone = (await revisionOf(`job/${id}`)) === undefined
+    // The run may have made these changes itself in the meantime.
+    if (run.unfinishedId === null) return
+    if (isGone) run.cancel(id)
+    else if (hasMoved) run.interrupt('outage', new BalsaError('LEASE_LOST', `job ${id} started in a full store, and has been taken over`))
   }
-  let timer = clock.setTimer(CHECK_MS, () => void check())
+  let isRunning = true
+  const poll = async (): Promise<void> => {
+    // The worker's session reports an outage. The next check tries again.
+    await check().catch(() => undefined)
+    if (isRunning && !halted.aborted) timer = clock.setTimer(CHECK_MS, () => void poll())
+  }
+  let timer = clock.setTimer(CHECK_MS, () => void poll())
   try {
     await run.start(null)
   } finally {
