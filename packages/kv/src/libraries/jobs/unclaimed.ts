@@ -20,8 +20,8 @@ export async function startUnclaimed({ environment, layout, halted }: RunContext
     const isGone = (await revisionOf(`job/${id}`)) === undefined
     // The run may have made these changes itself in the meantime.
     if (run.unfinishedId === null) return
-    if (isGone) run.cancel(id)
-    else if (hasMoved) run.interrupt('outage', new BalsaError('LEASE_LOST', `job ${id} started in a full store, and has been taken over`))
+    if (isGone) run.interrupt('cancelled', new BalsaError('ABORTED', `job ${id} was cancelled, or ended by another worker`))
+    else if (hasMoved) run.interrupt('outage', new BalsaError('LEASE_LOST', `job ${id} was requeued, or taken over by another worker`))
   }
   let isRunning = true
   const poll = async (): Promise<void> => {
