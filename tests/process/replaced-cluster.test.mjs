@@ -185,6 +185,7 @@ test('the convenience API works on a 0.1.0 member', LIMIT, async (t) => {
   for (const { name, run } of dailyCallConformance()) {
     await assert.doesNotReject(run(store), name)
     await store.delete({ prefix: '' })
-    for (const id of await store.leases()) await store.revokeLease(id)
+    // A listed lease may expire, or the store may revoke it because it has no keys.
+    for (const id of await store.leases()) await store.revokeLease(id).catch((error) => assert.equal(error.code, 'LEASE_NOT_FOUND'))
   }
 })
