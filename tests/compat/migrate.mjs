@@ -39,7 +39,8 @@ export async function run({ cluster, checks, directory }) {
 /** @param {EtcdStore} store */
 async function empty(store) {
   await store.delete({ prefix: '' })
-  for (const lease of await store.leases()) await store.revokeLease(lease)
+  // A lease may expire after it was listed.
+  for (const lease of await store.leases()) await store.revokeLease(lease).catch((error) => equal(error.code, 'LEASE_NOT_FOUND'))
 }
 
 /** @param {EtcdStore} store @returns {Promise<readonly string[]>} sorted by mod revision */

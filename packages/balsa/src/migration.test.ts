@@ -42,7 +42,9 @@ afterEach(async () => {
   for (const client of open.splice(0)) await client.close()
   for (const store of [source, target]) {
     await store.delete({ prefix: '' })
-    for (const lease of await store.leases()) await store.revokeLease(lease)
+    // A lease may expire after it was listed.
+    for (const lease of await store.leases())
+      await store.revokeLease(lease).catch((error) => expect(error).toHaveProperty('code', 'LEASE_NOT_FOUND'))
   }
 })
 
