@@ -40,7 +40,8 @@ export async function run({ cluster, checks, directory }) {
       }
     })
   }
-  for (const [name = '', ...args] of [['bun'], ['deno', 'run', '--allow-all', '--no-lock']]) {
+  // Deno's code cache can return an earlier build of a large CommonJS file that has the same path and length.
+  for (const [name = '', ...args] of [['bun'], ['deno', 'run', '--allow-all', '--no-lock', '--no-code-cache']]) {
     await checks.check(`${name}: connect and openStore`, () =>
       smoke([join(directory, 'node_modules/.bin', name), ...args], name, cluster.endpoints),
     )
