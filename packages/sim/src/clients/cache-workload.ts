@@ -2,10 +2,12 @@ import { ServerConnection } from '@balsa/client'
 import { SessionStore } from '@balsa/kv'
 import { CachingBackend } from '@balsa/kv/internal'
 import { BalsaError, crc32, SeededRandom } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { checkHistory } from '../checker/check.js'
 import { type RegisterInput, registerModel } from '../checker/register.js'
 import { violate } from '../invariants/violate.js'
 import type { SimStreams } from '../network/sim-streams.js'
+import type { KvMembers } from '../world/kv-members.js'
 import { MemberClock } from '../world/member-clock.js'
 import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
@@ -49,7 +51,7 @@ export class CacheWorkload implements ExclusiveWorkload {
     this.#random = new SeededRandom(seed)
   }
 
-  caller(world: World, _members: unknown, streams: SimStreams): () => Promise<unknown> {
+  caller(world: World, members: KvMembers, streams: SimStreams): () => Promise<unknown> {
     const random = this.#random
     this.#stores = world.members.map(({ id }) => openStore(world, streams, id, random.fork()))
     return () => {
@@ -59,7 +61,7 @@ export class CacheWorkload implements ExclusiveWorkload {
       if (draw < 0.03) return this.#missWrite(world, store, key, value)
       if (draw < 0.25) return this.#write(world, [key], { f: 'put', value }, () => store.put(key, value))
       if (draw < 0.35) return this.#write(world, keys, { f: 'delete' }, () => store.delete({ prefix }))
-      return draw < 0.45 ? this.#expire(world, store, key, EXPIRING + value) : this.#read(world, store, GROUPS.flatMap(keysOf))
+      return draw < 0.45 ? this.#expire(world, members, store, key, EXPIRING + value) : this.#read(world, store, GROUPS.flatMap(keysOf))
     }
   }
 
@@ -102,12 +104,15 @@ export class CacheWorkload implements ExclusiveWorkload {
   }
 
   /** Puts an expiring key, caches it, and reads it again right after its deadline. */
-  async #expire(world: World, store: SessionStore, key: string, value: string): Promise<void> {
+  async #expire(world: World, members: KvMembers, store: SessionStore, key: string, value: string): Promise<void> {
+    // A new cluster rounds TTLs up to a second until all members have connected and its version has risen.
+    const isExact = members.serving.some(({ machine }) => hasRule(machine.clusterVersion, 'shortKeyTtls'))
     const elections = world.coverage.count('elections won')
     const success = [...BACKLOG, key].map((each) => ({ type: 'put', key: each, value, ttlMs: each === key ? TTL_MS : TTL_MS - 1 }) as const)
     await this.#write(world, [key], { f: 'put', value }, () => store.transaction({ success }))
     const atMs = world.nowMs + TTL_MS + 1
-    this.#expiries.set(value, { atMs, elections })
+    if (isExact) this.#expiries.set(value, { atMs, elections })
+    else world.coverage.hit('cached key with a rounded TTL')
     for (let reads = 0; reads < 2; reads++) await this.#read(world, store, [key])
     await sleep(world, Math.max(0, atMs + 0.01 - world.nowMs))
     await this.#read(world, store, [key])
