@@ -30,7 +30,7 @@ import { drawNonce, STATE_METHOD } from '../replica/state-messages.js'
 const REFRESH_ROUNDS = 8
 /** How many rounds the member keeps trying a patch after it has found a healthy majority. It then falls back to a reset. */
 const PATCH_ROUNDS = 8
-/** How many rounds the member keeps trying to fetch the state before a reset. Time spent in a transfer does not count. */
+/** How many rounds the member keeps trying to fetch the state or its base configuration before a reset. A transfer does not count. */
 const FETCH_ROUNDS = 40
 /** How many rounds the member waits for other corrupt members to repair themselves before it gives up. */
 const GIVE_UP_ROUNDS = 60
@@ -203,10 +203,14 @@ export class RepairSession {
 
   /**
    * The configuration that the empty log starts with after a reset, from this member or any peer. If the membership has never changed,
-   * all copies are equal. Otherwise the leader's entries or snapshot replace it, and the member does not campaign before they arrive.
+   * the founders' copies are equal. Otherwise the leader's entries or snapshot replace it, and the member does not campaign before they
+   * arrive. The copy of a peer that has joined is empty, and nothing would replace it if that peer's addition never commits. So it is the
+   * last resort, for a cluster that has replaced all of its founders.
    */
   get #base(): Configuration | null {
-    return this.#membership.base ?? [...this.#peers.values()].find((answer) => answer?.base)?.base ?? null
+    const bases = [...this.#peers.values()].flatMap((answer) => answer?.base ?? [])
+    const lastResort = this.#majorityRounds > FETCH_ROUNDS ? bases[0] : undefined
+    return this.#membership.base ?? bases.find(({ members }) => members.length > 0) ?? lastResort ?? null
   }
 
   get resetPoint(): ResetPoint | null {
