@@ -26,7 +26,7 @@ interface Leadership {
 }
 
 export class Fence {
-  /** The term and leader that step 3 (see above) confirmed. Null until then. */
+  /** The term and leader that step 3 (see above) confirmed. Null until then. Step 3 is repeated with each later leader. */
   result: Leadership | null = null
   readonly #id: MemberId
   readonly #nonce: number
@@ -54,7 +54,7 @@ export class Fence {
 
   /** Returns the message to send now, if any. `mayDepose` allows step 2, which makes the leader step down. */
   next(mayDepose: boolean): Message | null {
-    if (this.#heard === null || this.result !== null) return null
+    if (this.#heard === null || this.#heard.term <= (this.result?.term ?? 0)) return null
     const { term, leader: to } = this.#heard
     const from = this.#id
     if (this.#confirmed === null || term > this.#confirmed) return { type: 'readIndexRequest', from, to, term, request: this.#nonce }

@@ -30,7 +30,7 @@ import { drawNonce, STATE_METHOD } from '../replica/state-messages.js'
 const REFRESH_ROUNDS = 8
 /** How many rounds the member keeps trying a patch after it has found a healthy majority. It then falls back to a reset. */
 const PATCH_ROUNDS = 8
-/** How many rounds the member keeps trying to fetch the state or its base configuration before a reset. A transfer does not count. */
+/** How many rounds the member keeps trying to fetch the state before a reset. Time spent in a transfer does not count. */
 const FETCH_ROUNDS = 40
 /** How many rounds the member waits for other corrupt members to repair themselves before it gives up. */
 const GIVE_UP_ROUNDS = 60
@@ -175,7 +175,7 @@ export class RepairSession {
 
   /** Whether a reset is impossible because the log has lost its base configuration, which cannot be fetched at cluster version 1. */
   get lacksBase(): boolean {
-    if (this.#base !== null) return false
+    if (this.#membership.base !== null || this.#peerBases.length > 0) return false
     const versions = [...this.#peers.keys()].flatMap((peer) => assumedVersion(this.#transport, peer) ?? [])
     return versions.length > 0 && Math.min(this.#ownVersion, Math.max(...versions)) < REPAIR_VERSION
   }
@@ -204,18 +204,23 @@ export class RepairSession {
   /**
    * The configuration that the empty log starts with after a reset, from this member or any peer. If the membership has never changed,
    * the founders' copies are equal. Otherwise the leader's entries or snapshot replace it, and the member does not campaign before they
-   * arrive. The copy of a peer that has joined is empty, and nothing would replace it if that peer's addition never commits. So it is the
-   * last resort, for a cluster that has replaced all of its founders.
+   * arrive. The copy of a peer that has joined is empty, and nothing replaces it if that peer's addition never commits. So an empty copy
+   * must come from the confirmed leader, whose addition is committed, unless that leader is too old to send its own.
    */
-  get #base(): Configuration | null {
-    const bases = [...this.#peers.values()].flatMap((answer) => answer?.base ?? [])
-    const lastResort = this.#majorityRounds > FETCH_ROUNDS ? bases[0] : undefined
+  #base(leader: MemberId): Configuration | null {
+    const bases = this.#peerBases
+    const isLeaderOld = (assumedVersion(this.#transport, leader) ?? REPAIR_VERSION) < REPAIR_VERSION
+    const lastResort = isLeaderOld ? bases[0] : this.#peers.get(leader)?.base
     return this.#membership.base ?? bases.find(({ members }) => members.length > 0) ?? lastResort ?? null
+  }
+
+  get #peerBases(): Configuration[] {
+    return [...this.#peers.values()].flatMap((answer) => answer?.base ?? [])
   }
 
   get resetPoint(): ResetPoint | null {
     const { result } = this.#fence
-    const configuration = this.#base
+    const configuration = result && this.#base(result.leader)
     return result === null || configuration === null || this.#keepsLog ? null : { ...result, configuration }
   }
 

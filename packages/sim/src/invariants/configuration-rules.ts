@@ -99,8 +99,10 @@ export class ConfigurationRules implements Observer {
     const { world } = member
     const sources = core.snapshotMeta === null ? [member] : world.members
     if (sources.every(({ repair }) => repair.generation === 0) || this.#newest(core, index) !== null) return false
-    const isCommitted = (change: Change): boolean => this.#ledger.committed[change.index] === change.term && equal(change.bytes, bytes)
-    return equal(bytes, this.#initialOf(world.founding)) || this.#changes.some(isCommitted)
+    const committed = this.#changes.filter((change) => this.#ledger.committed[change.index] === change.term)
+    // It may also start empty, like a member that joins, if the leader has a change to send it.
+    if (configuration.members.length === 0) return core.snapshotMeta === null && committed.length > 0
+    return equal(bytes, this.#initialOf(world.founding)) || committed.some((change) => equal(change.bytes, bytes))
   }
 
   #initialOf(configuration: Configuration): Uint8Array {
