@@ -27,7 +27,6 @@ class Node {
   /** @type {import('node:child_process').ChildProcess | null} */
   #child = null
   #log = ''
-  #ended = Promise.resolve()
 
   /** @param {string} name @param {number} rest @param {number} database @param {string} directory */
   constructor(name, rest, database, directory) {
@@ -79,7 +78,8 @@ postgresql:
     child.stdout.on('data', (data) => (this.#log += data))
     child.stderr.on('data', (data) => (this.#log += data))
     this.#child = child
-    this.#ended = new Promise((resolve) => child.once('close', () => resolve(undefined)))
+    // PostgreSQL inherits Patroni's output, so this event waits for both.
+    child.once('close', () => (this.#child = null))
   }
 
   get logTail() {
@@ -88,14 +88,15 @@ postgresql:
 
   /** Stops Patroni and its database abruptly, as a machine failure would. */
   async kill() {
-    const pid = this.#child?.pid
-    if (pid === undefined) return
+    this.#child?.kill('SIGKILL')
+    // Repeated, because a database that is starting has no pid file yet.
+    await until(() => this.#child === null || this.#quitDatabase(), { what: `the end of ${this.name}`, intervalMs: 200 })
+  }
+
+  async #quitDatabase() {
     const { out } = await execute('sh', ['-c', `head -1 ${join(this.directory, 'data', 'postmaster.pid')} 2>/dev/null`])
-    this.#child = null
-    process.kill(pid, 'SIGKILL')
     // PostgreSQL runs in its own process group. SIGQUIT makes the postmaster stop its children too.
     if (/^\d+$/.test(out.trim())) await execute('kill', ['-QUIT', out.trim()])
-    await this.#ended
   }
 
   /** @param {string} statement @returns {Promise<string>} */
