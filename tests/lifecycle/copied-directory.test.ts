@@ -1,11 +1,10 @@
 /** Directories that are opened with a member list of other addresses, as a copy for staging is. */
-import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { asMemberId } from '@balsa/raft'
 import { Member, parseConfig, SILENT_LOGGER } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
 import { replicate } from 'balsa'
-import { freePorts } from 'test-ports'
+import { freePorts, listenOn } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
 import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
 import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
@@ -23,7 +22,7 @@ it.each<[EntryPoint, string]>([
   const dialed: string[] = []
   for (const [name, address] of Object.entries(site.members)) {
     const server = createServer((socket) => void (dialed.push(name), socket.destroy()))
-    await once(server.listen(Number(address.split(':')[1]), '127.0.0.1'), 'listening')
+    await listenOn(server, Number(address.split(':')[1]))
     onTestFinished(() => void server.close())
   }
 

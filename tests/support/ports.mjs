@@ -1,7 +1,9 @@
 // @ts-check
 /** Picks free loopback ports for members. Unit tests import this file as `test-ports`. */
 import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
 import { createServer } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 export const HOST = '127.0.0.1'
 
@@ -24,6 +26,23 @@ export const pickPorts = async () => ({ peer: await pickPort(), client: await pi
 
 /** @param {number} count @returns {Promise<readonly number[]>} */
 export const freePorts = (count) => Promise.all(Array.from({ length: count }, () => pickPort()))
+
+/**
+ * Listens on a port that this process has just closed, as `pickPort` does. If a test in another thread is starting a process, the child
+ * keeps the closed socket open between fork and exec, so this retries for about a second.
+ * @param {import('node:net').Server} server @param {number} port
+ */
+export async function listenOn(server, port) {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      await once(server.listen(port, HOST), 'listening')
+      return
+    } catch (error) {
+      if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'EADDRINUSE' || attempt === 50) throw error
+      await sleep(20)
+    }
+  }
+}
 
 /**
  * Reserves a TCP port, so that no parallel test picks it while its member is down. The reservation is a bound UDP port of the same number,

@@ -1,7 +1,7 @@
 import { readdir, rm, truncate } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { freePorts } from 'test-ports'
+import { freePorts, listenOn } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type AppliedCommand, BalsaError, type StateMachine } from '@balsa/raft'
 import { FAIL } from '@balsa/raft/internal'
@@ -86,7 +86,7 @@ describe('Replica.open', () => {
 
   it('bootstraps nothing when its port is taken, so it can be reopened on another', async () => {
     const other = createServer()
-    await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve))
+    await listenOn(other, port)
     await expect(Replica.open(alone())).rejects.toMatchObject({ code: 'CONFIG', message: expect.stringContaining('EADDRINUSE') })
     const [free = 0] = await freePorts(1)
     const replica = await Replica.open({ ...alone(), members: { a: `127.0.0.1:${free}` } })

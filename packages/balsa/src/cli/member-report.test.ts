@@ -1,5 +1,5 @@
 import { createServer, type Server } from 'node:http'
-import { freePorts } from 'test-ports'
+import { freePorts, listenOn } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
 import { run } from './cli.test-support.js'
 import { fetchCluster, fetchStatus, type MemberReport } from './member-report.js'
@@ -13,7 +13,7 @@ afterEach(async () => {
 async function serve(port: number, body: string, code = 200): Promise<string> {
   const server = createServer((_request, response) => response.writeHead(code, { Connection: 'close' }).end(body))
   servers.push(server)
-  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))
+  await listenOn(server, port)
   return `127.0.0.1:${port}`
 }
 
