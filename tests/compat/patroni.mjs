@@ -90,7 +90,7 @@ postgresql:
   async kill() {
     this.#child?.kill('SIGKILL')
     // Repeated, because a database that is starting has no pid file yet.
-    await until(() => this.#child === null || this.#quitDatabase(), { what: `the end of ${this.name}`, intervalMs: 200 })
+    await until(async () => this.#child === null || this.#quitDatabase(), { what: `the end of ${this.name}`, intervalMs: 200 })
   }
 
   async #quitDatabase() {
