@@ -1,0 +1,37 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    name: ${{ matrix.suite }}
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [lab-long, unit-long, release-long, docs-long, process-long]
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    # The tests mount file systems and create network namespaces, and the script installs Debian's packages.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Earlier releases are built from the history.
+          fetch-depth: 0
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/balsa-releases
+          key: releases-${{ hashFiles('tests/release/released-build.mjs') }}
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: git config --global --add safe.directory '*'
+      - run: bash .ci/run releases ${{ matrix.suite }}
