@@ -17,7 +17,7 @@ export { adapterLinkOf, type CloseTask, type StoreTiming } from '../store/adapte
 export { Salvage } from '../salvage/salvage.js'
 export { StateExport } from '../machine/state-export.js'
 export { countOf } from '../backend/all-of.js'
-export { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
+export { drawLockLease, isKeyLease, isLockLease, keyLeaseId, type LockLedger } from '../model/lease-ids.js'
 export { MAX_CLOCK_SKEW_MS } from '../mvcc/key-clock.js'
 export type { Calendar, JobPorts } from '../libraries/jobs/types.js'
 export { toKeyRange } from '../api/calls/selection.js'

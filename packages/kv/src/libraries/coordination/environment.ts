@@ -1,6 +1,7 @@
 import type { BalsaError, Clock, Random } from '@balsa/raft'
 import type { KeyValueStore } from '../../api/key-value-store.js'
 import type { Commands } from '../../api/calls/commands.js'
+import type { LockLedger } from '../../model/lease-ids.js'
 import type { Suspensions } from '../../scheduling/suspensions.js'
 
 export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>
@@ -13,6 +14,7 @@ export interface CoordinationEnvironment {
   readonly clock: Clock
   readonly suspensions?: Suspensions | undefined
   readonly random: Random
+  readonly lockLedger?: LockLedger | undefined
   /** The leases that this store is renewing. */
   readonly leases: Set<{ close(idle: Promise<void>): Promise<void>; renewNow?(): void; abort?(reason: BalsaError): void }>
   isClosing: boolean

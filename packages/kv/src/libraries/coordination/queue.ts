@@ -50,6 +50,8 @@ const FINAL: ReadonlySet<string> = new Set([
   'PERMISSION_DENIED',
 ])
 
+const newLockLease = ({ lockLedger, random }: CoordinationEnvironment): bigint => lockLedger?.nextLease() ?? drawLockLease(random)
+
 /** Returns `name/`, the prefix of all keys in the lock's queue. */
 export function queuePrefix(name: BytesLike): Uint8Array {
   const bytes = toBytes(name, 'name')
@@ -89,7 +91,7 @@ async function tryOnce(
   try {
     const call = waiting.callOptions
     const entered = await enterWithOneCommand(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
-    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { ...call, id: drawLockLease(environment.random) }, prefix))
+    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { ...call, id: newLockLease(environment) }, prefix))
     const key = queueKey(prefix, lease.id)
     const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
     place = { lease, key, createRevision }
@@ -151,9 +153,9 @@ async function enterWithOneCommand(
   ttlMs: number,
   call: CallOptions,
 ): Promise<{ readonly lease: KeptLease; readonly createRevision: number; readonly isFirst: boolean } | null> {
-  const { commands, clock, random } = environment
+  const { commands, clock } = environment
   if (commands?.mayHave('lockCommand') !== true) return null
-  const id = drawLockLease(random)
+  const id = newLockLease(environment)
   const sent = momentOf(environment)
   const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sent, prefix)
   try {
