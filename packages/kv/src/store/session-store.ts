@@ -36,7 +36,7 @@ import type {
 } from '../api/store-types.js'
 import { Coordinator } from '../libraries/coordination/coordinator.js'
 import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../libraries/coordination/types.js'
-import type { ConvenienceEnvironment } from '../api/calls/budget.js'
+import type { MultiStepEnvironment } from '../api/calls/budget.js'
 import { expiringPut, expiringTransaction, touch } from '../api/expiry/expiring-put.js'
 import { channelOf } from '../libraries/channels/channel.js'
 import { Counters } from '../api/updates/counters.js'
@@ -133,7 +133,7 @@ export class SessionStore implements Store {
   readonly #maxTxnOperations: number
   readonly #watches: StoreWatches
   readonly #coordinator: Coordinator
-  readonly #convenience: ConvenienceEnvironment
+  readonly #multiStep: MultiStepEnvironment
   readonly #updates: Updates
   readonly #counters: Counters
   readonly #mirrors: Mirrors
@@ -166,11 +166,11 @@ export class SessionStore implements Store {
       requireOpen: (call) => this.#requireOpen(call),
       write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
     }
-    this.#convenience = { ...this.#environment, store: this, commands, random: options.random }
-    this.#updates = new Updates(this.#convenience)
-    this.#counters = new Counters(this.#convenience, this.#updates)
+    this.#multiStep = { ...this.#environment, store: this, commands, random: options.random }
+    this.#updates = new Updates(this.#multiStep)
+    this.#counters = new Counters(this.#multiStep, this.#updates)
     this.#mirrors = new Mirrors({
-      ...this.#convenience,
+      ...this.#multiStep,
       // A mirror waits for no write. It is the write that waits until the mirror shows it.
       store: {
         range: (selection, given = {}) => this.range(selection, ordered(given, IN_TURN)),
@@ -188,11 +188,11 @@ export class SessionStore implements Store {
         ),
       watch: (selection, given) => this.#watch(selection, given),
     })
-    this.#jobs = new JobService(this.#convenience, options.jobs)
+    this.#jobs = new JobService(this.#multiStep, options.jobs)
     const jobs = this.#jobs.in(null)
     this.queue = jobs.queue.bind(jobs)
     this.cron = jobs.cron.bind(jobs)
-    this.#coordinator = new Coordinator({ ...this.#convenience, suspensions })
+    this.#coordinator = new Coordinator({ ...this.#multiStep, suspensions })
     const countingClock = suspensions.countingClock()
     withAdapterLink(this, { closeTasks: this.#closeTasks, deadlineMs: this.#environment.defaultDeadlineMs, now: () => countingClock.now() })
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
@@ -234,7 +234,7 @@ export class SessionStore implements Store {
   put(key: BytesLike, value: BytesLike, options: PutOptions & { readonly previous: true }): Promise<PutResultWithPrevious>
   put(key: BytesLike, value: BytesLike, options?: PutOptions): Promise<PutResult>
   put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<PutResult> {
-    if (options?.ttlMs !== undefined) return expiringPut(this.#convenience, key, value, options).then(({ result }) => result)
+    if (options?.ttlMs !== undefined) return expiringPut(this.#multiStep, key, value, options).then(({ result }) => result)
     if (isPlainPut(options))
       return this.#write('put', options, putResult, () => ({
         type: 'put',
@@ -302,11 +302,11 @@ export class SessionStore implements Store {
   }
 
   touch(key: BytesLike, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
-    return touch(this.#convenience, key, ttlMs, options)
+    return touch(this.#multiStep, key, ttlMs, options)
   }
 
   getWithTtl(key: BytesLike, options: CallOptions = {}): Promise<(KeyValue & WithTtl<Uint8Array>) | null> {
-    return getWithTtl(this.#convenience, key, options)
+    return getWithTtl(this.#multiStep, key, options)
   }
 
   increment(key: BytesLike, by: number, options: WindowOptions): Promise<WithTtl<number>>
@@ -324,7 +324,7 @@ export class SessionStore implements Store {
   }
 
   getMany(keys: readonly BytesLike[], options: GetManyOptions = {}): Promise<(KeyValue | null)[]> {
-    return getMany(this.#convenience, keys, options)
+    return getMany(this.#multiStep, keys, options)
   }
 
   namespace(prefix: BytesLike): Namespace {
@@ -347,7 +347,7 @@ export class SessionStore implements Store {
     const txn = toTxn(transaction)
     const refusal = listRefusal(txn, this.#maxTxnOperations)
     if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
-    if (hasTtl(txn)) return expiringTransaction(this.#convenience, txn, options)
+    if (hasTtl(txn)) return expiringTransaction(this.#multiStep, txn, options)
     const command = { type: 'txn', stamp: null, txn } as const
     if (canWrite(txn))
       return this.#write(

@@ -8,7 +8,7 @@ import type { CallOptions } from '../store-types.js'
 import type { Commands } from './commands.js'
 
 /** The dependencies of calls that take several requests. */
-export interface ConvenienceEnvironment {
+export interface MultiStepEnvironment {
   readonly store: KeyValueStore
   readonly commands: Commands
   readonly clock: Clock
@@ -16,7 +16,9 @@ export interface ConvenienceEnvironment {
   readonly defaultDeadlineMs: number
 }
 
-type BudgetEnvironment = Pick<ConvenienceEnvironment, 'clock' | 'random' | 'defaultDeadlineMs'>
+export type ConvenienceEnvironment = MultiStepEnvironment
+
+type BudgetEnvironment = Pick<MultiStepEnvironment, 'clock' | 'random' | 'defaultDeadlineMs'>
 
 const FIRST_BACKOFF_MS = 4
 const BACKOFF_MS_PER_WRITE = 2

@@ -6,10 +6,8 @@ import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreRequest } from './backend.js'
 import type { CallEnvironment } from './call.js'
 import type { Draft } from './draft.js'
+import { ON_TIME_LEFT } from './option-symbols.js'
 import { valueOf } from './results.js'
-
-/** Registered, because a bundler may give an adapter its own copy. */
-const ON_TIME_LEFT = Symbol.for('balsa.onTimeLeft')
 
 /** Gets the least time in ms that the expiring key has left. It has more only if its lease was renewed. */
 export type OnTimeLeft = (remainingMs: number) => void

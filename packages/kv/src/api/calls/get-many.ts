@@ -5,7 +5,7 @@ import { invalid, toKey } from './selection.js'
 import { reading } from '../order/footprint.js'
 import { ordered, orderingOf } from '../order/order-option.js'
 import { type BytesLike, KeyValue } from '../store-types.js'
-import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
+import { Budget, type MultiStepEnvironment, hasCode } from './budget.js'
 import type { GetManyOptions } from '../store.js'
 
 export function toKeys(keys: readonly BytesLike[], call = 'getMany'): Uint8Array[] {
@@ -16,7 +16,7 @@ export function toKeys(keys: readonly BytesLike[], call = 'getMany'): Uint8Array
 
 /** Reads the keys in transactions as large as the server allows. Later transactions read at the revision of the first. */
 export async function getMany(
-  environment: ConvenienceEnvironment,
+  environment: MultiStepEnvironment,
   given: readonly BytesLike[],
   options: GetManyOptions,
 ): Promise<(KeyValue | null)[]> {

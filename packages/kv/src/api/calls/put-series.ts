@@ -16,9 +16,6 @@ import type { CallEnvironment, Sender } from './call.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft } from './draft.js'
 
-/** The option that lets a put with a TTL be sent in a series. Registered, because a bundler may give an adapter its own copy. */
-export const SHARES_ENTRY: unique symbol = Symbol.for('balsa.sharesEntry')
-
 /** The most keys and values in a series, in bytes. It is far below the limit on a write. A larger put is sent alone. */
 const MAX_SERIES_BYTES = 64 * 1024
 

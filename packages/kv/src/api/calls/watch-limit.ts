@@ -1,11 +1,10 @@
 /** The limit on an application's watches. Those of locks, jobs and mirrors are exempt, so that a leak of watches does not stop them. */
 import { BalsaError } from '@balsa/raft'
 import type { WatchOptions } from '../store-types.js'
+import { LIBRARY } from './option-symbols.js'
 
 /** A member serves this many watches on one connection of the native protocol. So do all earlier releases. */
 export const MAX_WATCHES = 20_000
-
-const LIBRARY = Symbol('library')
 
 /** Marks the options of a watch that one of Balsa's libraries opens. */
 export const forLibrary = (options: WatchOptions): WatchOptions => Object.assign({ [LIBRARY]: true }, options)

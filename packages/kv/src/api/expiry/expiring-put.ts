@@ -6,18 +6,18 @@ import { type Txn, txnRefusal } from '../../model/txn.js'
 import { checkCall } from '../calls/call-options.js'
 import { isUnavailable } from '../calls/commands.js'
 import type { Draft } from '../calls/draft.js'
-import { SHARES_ENTRY } from '../calls/put-series.js'
+import { SHARES_ENTRY } from '../calls/option-symbols.js'
 import { putResult } from '../calls/results.js'
 import { invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
 import { guardedPut, guardedResult, guardedTxn, isPlainPut, putOperation, toTransactionResult } from '../calls/transactions.js'
 import { orderingOf } from '../order/order-option.js'
 import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, WriteOptions } from '../store-types.js'
-import { Budget, type ConvenienceEnvironment, hasCode } from '../calls/budget.js'
+import { Budget, type MultiStepEnvironment, hasCode } from '../calls/budget.js'
 import { writeWithGrantedLeases } from './granted-expiry.js'
 
 /** Puts a key with a TTL. Also returns the key's lease if the options required a transaction; otherwise `lease` is 0n. */
 export async function expiringPut(
-  environment: ConvenienceEnvironment,
+  environment: MultiStepEnvironment,
   givenKey: BytesLike,
   givenValue: BytesLike,
   options: PutOptions,
@@ -37,7 +37,7 @@ export async function expiringPut(
   return { result, lease: guarded.outcome.type === 'put' ? guarded.outcome.record.lease : 0n }
 }
 
-export async function touch(environment: ConvenienceEnvironment, key: BytesLike, ttlMs: number, options: WriteOptions): Promise<boolean> {
+export async function touch(environment: MultiStepEnvironment, key: BytesLike, ttlMs: number, options: WriteOptions): Promise<boolean> {
   checkCall('touch', options)
   const put = { type: 'put', key: toKey(key), value: null, lease: 0n, previous: false, ttlMs: toNumber(ttlMs, 'ttlMs', 1) } as const
   try {
@@ -49,14 +49,14 @@ export async function touch(environment: ConvenienceEnvironment, key: BytesLike,
   }
 }
 
-export async function expiringTransaction(environment: ConvenienceEnvironment, txn: Txn, options: CallOptions): Promise<TransactionResult> {
+export async function expiringTransaction(environment: MultiStepEnvironment, txn: Txn, options: CallOptions): Promise<TransactionResult> {
   checkCall('transaction', options)
   return toTransactionResult(await write(environment, 'transaction', options, () => txn), txn)
 }
 
 /** Sends the transaction, or the cheaper equivalent `shortcut`. On clusters without key expiry, grants the leases first. */
 async function write(
-  environment: ConvenienceEnvironment,
+  environment: MultiStepEnvironment,
   call: 'put' | 'touch' | 'transaction',
   options: CallOptions,
   txnOf: () => Txn,

@@ -7,14 +7,14 @@ import { NO_KEYS, txnFootprint } from '../order/footprint.js'
 import { ordered, type Ordering } from '../order/order-option.js'
 import type { Ticket } from '../order/ticket.js'
 import { turnOf } from '../order/turn-of.js'
-import { type Budget, type ConvenienceEnvironment, hasCode } from '../calls/budget.js'
+import { type Budget, type MultiStepEnvironment, hasCode } from '../calls/budget.js'
 
 /** A put with a TTL above this revokes the key's previous lease. Otherwise a key that is rewritten often would pile up empty leases. */
 const MAX_ORPHAN_TTL_MS = 60_000
 
 /** Grants a lease for each put that has a TTL, and runs the transaction with those leases. */
 export async function writeWithGrantedLeases(
-  environment: ConvenienceEnvironment,
+  environment: MultiStepEnvironment,
   txn: Txn,
   budget: Budget,
   { isInTurn }: Ordering,
@@ -32,7 +32,7 @@ export async function writeWithGrantedLeases(
   }
 }
 
-async function grantAndWrite(environment: ConvenienceEnvironment, txn: Txn, budget: Budget, ticket: Ticket): Promise<CommandResult> {
+async function grantAndWrite(environment: MultiStepEnvironment, txn: Txn, budget: Budget, ticket: Ticket): Promise<CommandResult> {
   const { commands } = environment
   for (;;) {
     const granted: bigint[] = []
@@ -83,12 +83,12 @@ async function mapPuts(txn: Txn, map: (put: PutOperation) => Promise<PutOperatio
   return { compares: txn.compares, success, failure }
 }
 
-async function allExist({ store }: ConvenienceEnvironment, leases: readonly bigint[], budget: Budget): Promise<boolean> {
+async function allExist({ store }: MultiStepEnvironment, leases: readonly bigint[], budget: Budget): Promise<boolean> {
   const options = budget.inTurn()
   return !(await Promise.all(leases.map((lease) => store.leaseInfo(lease, options)))).includes(null)
 }
 
-async function grant({ store, random }: ConvenienceEnvironment, ttlMs: number, budget: Budget): Promise<bigint> {
+async function grant({ store, random }: MultiStepEnvironment, ttlMs: number, budget: Budget): Promise<bigint> {
   const bits = (): number => Math.floor(random.next() * 2 ** 20)
   for (;;) {
     try {
@@ -104,12 +104,12 @@ async function grant({ store, random }: ConvenienceEnvironment, ttlMs: number, b
   }
 }
 
-async function leaseOf({ store }: ConvenienceEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
+async function leaseOf({ store }: MultiStepEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
   // Read the value too: from 3.7, etcd omits the lease from a keys-only range.
   return (await store.get(key, budget.inTurn()))?.lease ?? 0n
 }
 
-async function revokeIfEmpty({ store }: ConvenienceEnvironment, lease: bigint): Promise<void> {
+async function revokeIfEmpty({ store }: MultiStepEnvironment, lease: bigint): Promise<void> {
   if (!isKeyLease(lease)) return
   try {
     // Revoke the lease only if it has no keys, because the application may have attached other keys to it.

@@ -1,11 +1,11 @@
 import { checkCall } from '../calls/call-options.js'
 import { toKey } from '../calls/selection.js'
 import type { BytesLike, CallOptions, KeyValue } from '../store-types.js'
-import { Budget, type ConvenienceEnvironment } from '../calls/budget.js'
+import { Budget, type MultiStepEnvironment } from '../calls/budget.js'
 import type { WithTtl } from '../store.js'
 
 export async function getWithTtl(
-  environment: ConvenienceEnvironment,
+  environment: MultiStepEnvironment,
   key: BytesLike,
   options: CallOptions,
 ): Promise<(KeyValue & WithTtl<Uint8Array>) | null> {
@@ -15,7 +15,7 @@ export async function getWithTtl(
 }
 
 export async function readWithTtl(
-  { store }: ConvenienceEnvironment,
+  { store }: MultiStepEnvironment,
   key: Uint8Array,
   options: () => CallOptions,
 ): ReturnType<typeof getWithTtl> {

@@ -1,9 +1,8 @@
 /** The option with which the store's own code says how a request is ordered. Applications cannot name it. */
 import type { ChainLink } from '../calls/chain-link.js'
+import { ORDER } from '../calls/option-symbols.js'
 import type { CallOptions } from '../store-types.js'
 import type { Footprint } from './footprint.js'
-
-const ORDER = Symbol('order')
 
 export interface Ordering {
   /** The request is a step of a call whose turn has come, or belongs to a mirror. It waits for no call, and a closing store accepts it. */

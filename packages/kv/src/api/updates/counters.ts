@@ -9,7 +9,7 @@ import { incrementResult } from '../calls/results.js'
 import { describeValue, invalid, toKey, toNumber } from '../calls/selection.js'
 import { unexpectedResponse } from '../calls/transactions.js'
 import type { BytesLike } from '../store-types.js'
-import { Budget, type ConvenienceEnvironment, hasCode } from '../calls/budget.js'
+import { Budget, type MultiStepEnvironment, hasCode } from '../calls/budget.js'
 import { readWithTtl } from '../expiry/time-left.js'
 import type { IncrementOptions, WindowOptions, WithTtl } from '../store.js'
 import type { EntriesUpdater } from './update-attempt.js'
@@ -25,10 +25,10 @@ interface Increment {
 }
 
 export class Counters {
-  readonly #environment: ConvenienceEnvironment
+  readonly #environment: MultiStepEnvironment
   readonly #updates: Updates
 
-  constructor(environment: ConvenienceEnvironment, updates: Updates) {
+  constructor(environment: MultiStepEnvironment, updates: Updates) {
     this.#environment = environment
     this.#updates = updates
   }

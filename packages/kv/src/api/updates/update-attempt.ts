@@ -6,7 +6,7 @@ import { describeValue, invalid, toBytes, toKey, toNumber } from '../calls/selec
 import { unexpectedResponse } from '../calls/transactions.js'
 import { ordered } from '../order/order-option.js'
 import { type BytesLike, type Condition, type Fence, KeyValue, type Operation } from '../store-types.js'
-import type { Budget, ConvenienceEnvironment } from '../calls/budget.js'
+import type { Budget, MultiStepEnvironment } from '../calls/budget.js'
 import { getMany } from '../calls/get-many.js'
 import { andThen } from '../calls/maybe-promise.js'
 import type { Prediction } from './predicted-entry.js'
@@ -48,7 +48,7 @@ export interface Changes {
 
 export const isEmpty = ({ values, added }: Changes): boolean => added.length === 0 && values.every((value) => value === undefined)
 
-export async function readKeys(environment: ConvenienceEnvironment, keys: readonly Uint8Array[], budget: Budget): Promise<Entries> {
+export async function readKeys(environment: MultiStepEnvironment, keys: readonly Uint8Array[], budget: Budget): Promise<Entries> {
   const [key] = keys
   if (key === undefined || keys.length > 1) return getMany(environment, keys, budget.inTurn())
   return [await environment.store.get(key, budget.inTurn())]
@@ -56,7 +56,7 @@ export async function readKeys(environment: ConvenienceEnvironment, keys: readon
 
 /** Returns the new entries by the keys' indexes, or null after a conflict. Confirms the predictions in `seen`. */
 export async function writeChanges(
-  { store }: ConvenienceEnvironment,
+  { store }: MultiStepEnvironment,
   { keys, budget, fence, ttlMs: commonTtlMs }: Update,
   seen: readonly Seen[],
   { values, ttls, added }: Changes,

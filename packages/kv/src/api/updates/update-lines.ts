@@ -7,7 +7,7 @@ import { CallMap, runningUpdateFunction } from '@balsa/raft/internal'
 import { keyToString } from '../../backend/byte-string.js'
 import type { CallOrder } from '../order/call-order.js'
 import type { Ticket } from '../order/ticket.js'
-import type { ConvenienceEnvironment } from '../calls/budget.js'
+import type { MultiStepEnvironment } from '../calls/budget.js'
 import { FunctionRun } from './function-run.js'
 import { PausedFunctions } from './paused-functions.js'
 import { RoundLimits } from './round-limits.js'
@@ -17,7 +17,7 @@ import { Round } from './update-round.js'
 import { WaitingUpdate } from './waiting-update.js'
 
 export class UpdateLines {
-  readonly #environment: ConvenienceEnvironment
+  readonly #environment: MultiStepEnvironment
   readonly #order: CallOrder
   readonly #functions: PausedFunctions
   readonly #pending = new CallMap<{ readonly id: number }, WaitingUpdate>()
@@ -26,7 +26,7 @@ export class UpdateLines {
   /** The updates that may be able to start a round. */
   #due: WaitingUpdate[] = []
 
-  constructor(environment: ConvenienceEnvironment) {
+  constructor(environment: MultiStepEnvironment) {
     this.#environment = environment
     this.#order = environment.commands.order
     this.#functions = new PausedFunctions(this.#order, {

@@ -16,7 +16,7 @@ import { BalsaError } from '@balsa/raft'
 import { ChainLink } from '../calls/chain-link.js'
 import { ALL_KEYS } from '../order/footprint.js'
 import type { Ticket } from '../order/ticket.js'
-import type { ConvenienceEnvironment } from '../calls/budget.js'
+import type { MultiStepEnvironment } from '../calls/budget.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
 import { changesKey, RoundKeys } from './round-keys.js'
 import type { RoundLimits } from './round-limits.js'
@@ -33,7 +33,7 @@ type RunFunction = (waiting: WaitingUpdate, seen: readonly Seen[]) => FunctionRu
 
 export class Round implements RoundControl {
   wake = (): void => undefined
-  readonly #environment: ConvenienceEnvironment
+  readonly #environment: MultiStepEnvironment
   readonly #steps: readonly RoundStep[]
   readonly #updates: readonly WaitingUpdate[]
   readonly #first: WaitingUpdate
@@ -54,7 +54,7 @@ export class Round implements RoundControl {
   #hasConflict = false
   #hasLostKey = false
 
-  constructor(environment: ConvenienceEnvironment, steps: readonly RoundStep[], limits: RoundLimits, runFunction: RunFunction) {
+  constructor(environment: MultiStepEnvironment, steps: readonly RoundStep[], limits: RoundLimits, runFunction: RunFunction) {
     this.#environment = environment
     this.#steps = steps
     this.#updates = steps.map(({ waiting }) => waiting)

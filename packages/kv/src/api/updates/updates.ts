@@ -3,7 +3,7 @@ import { keyToString } from '../../backend/byte-string.js'
 import { checkCall } from '../calls/call-options.js'
 import { invalid, toKey } from '../calls/selection.js'
 import type { BytesLike, KeyValue } from '../store-types.js'
-import { Budget, type ConvenienceEnvironment } from '../calls/budget.js'
+import { Budget, type MultiStepEnvironment } from '../calls/budget.js'
 import type { UpdateOptions, Updater } from '../store.js'
 import { toKeys } from '../calls/get-many.js'
 import { andThen } from '../calls/maybe-promise.js'
@@ -12,10 +12,10 @@ import { UpdateLines } from './update-lines.js'
 
 /** Implements `update` and `updateMany`. */
 export class Updates {
-  readonly #environment: ConvenienceEnvironment
+  readonly #environment: MultiStepEnvironment
   readonly #lines: UpdateLines
 
-  constructor(environment: ConvenienceEnvironment) {
+  constructor(environment: MultiStepEnvironment) {
     this.#environment = environment
     this.#lines = new UpdateLines(environment)
   }

@@ -6,7 +6,7 @@
 import { BalsaError } from '@balsa/raft'
 import { stringify } from '../../model/json.js'
 import { checkCall } from '../../api/calls/call-options.js'
-import { SHARES_ENTRY } from '../../api/calls/put-series.js'
+import { SHARES_ENTRY } from '../../api/calls/option-symbols.js'
 import { invalid, toKey } from '../../api/calls/selection.js'
 import { unexpectedResponse } from '../../api/calls/transactions.js'
 import type { PutOptions, WatchEvent } from '../../api/store-types.js'

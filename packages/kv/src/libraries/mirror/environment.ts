@@ -1,13 +1,13 @@
 import type { Clock } from '@balsa/raft'
 import type { WatchCall } from '../../api/calls/watch-call.js'
-import type { ConvenienceEnvironment } from '../../api/calls/budget.js'
+import type { MultiStepEnvironment } from '../../api/calls/budget.js'
 import type { CallOptions, Selection, WatchOptions } from '../../api/store-types.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { Suspensions } from '../../scheduling/suspensions.js'
 
 /** What mirrors need from their store. */
-export interface MirrorEnvironment extends Omit<ConvenienceEnvironment, 'store'> {
-  readonly store: Pick<ConvenienceEnvironment['store'], 'range' | 'leaseInfo'>
+export interface MirrorEnvironment extends Omit<MultiStepEnvironment, 'store'> {
+  readonly store: Pick<MultiStepEnvironment['store'], 'range' | 'leaseInfo'>
   /** The clock for ages, TTLs and background timers. It counts suspensions. The deadlines of calls use `clock` instead. */
   readonly mirrorClock: Clock
   readonly suspensions: Suspensions

@@ -1,0 +1,16 @@
+/**
+ * The symbols with which Balsa's own code adds to a call's options. Those that an adapter sets are registered, because a bundler may give
+ * the adapter its own copy of this file.
+ */
+
+/** Says how a request is ordered (order-option.ts). */
+export const ORDER: unique symbol = Symbol('order')
+
+/** Exempts a watch from the limit on an application's watches (watch-limit.ts). */
+export const LIBRARY: unique symbol = Symbol('library')
+
+/** Makes a `get` report the time that its key has left (get-batcher.ts). */
+export const ON_TIME_LEFT: unique symbol = Symbol.for('balsa.onTimeLeft')
+
+/** Lets a put with a TTL be sent in a series (put-series.ts). */
+export const SHARES_ENTRY: unique symbol = Symbol.for('balsa.sharesEntry')
