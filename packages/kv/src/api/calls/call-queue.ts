@@ -232,13 +232,13 @@ export class CallQueue {
   #hold(call: Call, ticket: Ticket, work: Work): void {
     this.#held.add(call, work.bytes)
     this.#heldBytes += work.bytes
-    if ('draft' in work) ticket.held = work
-    ticket.wait(call, () => {
+    const onTurn = (): void => {
       if (!ticket.begin(this.#environment.clock.now())) return
       this.#unhold(call)
       this.#enqueue(call, work, this.#reads)
       this.#pumpSoon()
-    })
+    }
+    ticket.wait(call, onTurn, 'draft' in work ? work : null)
   }
 
   /** Returns the size of the call in bytes, or 0 if it was not held. */

@@ -17,7 +17,7 @@
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
  */
 import type { Clock } from '@balsa/raft'
-import { hasTimedOut, Line } from '@balsa/raft/internal'
+import { Line } from '@balsa/raft/internal'
 import { ChainLink } from '../calls/chain-link.js'
 import { ALL_KEYS, type Footprint, leaseName, soleKeyOf } from './footprint.js'
 import { countBefore, itemBefore, type Numbered, removeFrom } from './key-index.js'
@@ -66,7 +66,7 @@ export class CallOrder {
     const ticket = new Ticket(++this.#lastId, kind, footprint)
     this.#park(ticket)
     const ahead = kind === 'update' ? this.updates.before(ticket)[0] : this.keepsOrder ? null : ticket.blocker
-    if (ahead?.kind === kind) ticket.line = ahead.line ??= new Line(this.clock)
+    if (ahead?.kind === kind) ticket.joinLineOf(ahead, () => new Line(this.clock))
     if (kind === 'watch') this.#watches.push(ticket)
     if (kind === 'write' && this.keepsOrder) this.#unsent.push(ticket)
     return this.#add(ticket)
@@ -122,20 +122,21 @@ export class CallOrder {
     return update === null && previous === null ? null : new ChainLink('write', { update, write: previous })
   }
 
-  /** Records that no later write can overtake this one any more. */
+  /** Records that no later write can overtake this one any more. Called for a blocked write, it lets them overtake. */
   sent(ticket: Ticket): void {
+    if (ticket.kind === 'write' && ticket.phase === 'ready') ticket.send()
     if (removeFrom(this.#unsent, ticket)) this.#progressed(ticket)
   }
 
   /** Records that an update has sent its write, or that a write was sent early. */
   sentWith(ticket: Ticket, link: ChainLink): void {
-    ticket.link = link
-    if (ticket.id < this.#lastEarlyId || ticket.onProgress !== null) this.#progressed(ticket)
+    ticket.sendWith(link)
+    if (ticket.id < this.#lastEarlyId || ticket.hasListeners) this.#progressed(ticket)
   }
 
   /** Records that the cluster has skipped a write. Its turn has come again unless it has a blocker. */
   waitAgain(write: Ticket): void {
-    write.link = null
+    write.unlink()
     this.#park(write)
   }
 
@@ -152,32 +153,28 @@ export class CallOrder {
 
   /** Records the leases that the update has found on its keys. It and the revocation of another lease need not wait for each other. */
   foundLeases(update: Ticket, leases: readonly bigint[]): void {
-    update.leases = leases
-    if (update.blocker === null && !update.hasLeft) this.#park(update)
+    update.foundLeases(leases)
+    if (update.phase === 'ready') this.#park(update)
     this.#recheckSoon(this.#writesBehindUpdates)
   }
 
   /** Records that the call has ended, whatever its outcome. */
   leave(ticket: Ticket): void {
     if (ticket.hasLeft) return
-    ticket.hasLeft = true
     this.#unpark(ticket)
-    const { kind, line, call, begunMs } = ticket
+    ticket.leave()
+    const { kind } = ticket
     if (kind === 'read') return
     this.#size -= 1
     if (kind === 'update') this.updates.remove(ticket)
     else if (kind === 'write') this.writes.remove(ticket)
     removeFrom(kind === 'watch' ? this.#watches : this.#unsent, ticket)
-    if (line !== null && call !== null) {
-      line.remove(call)
-      if (begunMs !== null) line.turnEnded({ begunMs, deadlineMs: call.deadlineMs }, !hasTimedOut(call, this.clock.now()))
-    }
+    if (ticket.line !== null) ticket.leaveLine(this.clock.now())
     this.#progressed(ticket)
   }
 
   #progressed(ticket: Ticket): void {
-    const listeners = ticket.onProgress
-    ticket.onProgress = null
+    const listeners = ticket.takeListeners()
     this.#wake(ticket.blocked)
     if (listeners !== null) for (const listener of listeners) listener()
   }
@@ -254,9 +251,7 @@ export class CallOrder {
   #park(ticket: Ticket): Ticket | undefined {
     const blocker = this.#blockerOf(ticket)
     if (blocker === undefined) return undefined
-    ticket.blocker = blocker
-    blocker.blocked ??= new Set()
-    blocker.blocked.add(ticket)
+    ticket.block(blocker)
     if (blocker.kind === 'update' && ticket.kind === 'read') this.#readsBehindUpdates.add(ticket)
     if (blocker.kind === 'update' && ticket.kind === 'write') this.#writesBehindUpdates.add(ticket)
     return blocker
@@ -264,8 +259,7 @@ export class CallOrder {
 
   #unpark(ticket: Ticket): void {
     if (ticket.blocker === null) return
-    ticket.blocker.blocked?.delete(ticket)
-    ticket.blocker = null
+    ticket.unblock()
     this.#readsBehindUpdates.delete(ticket)
     this.#writesBehindUpdates.delete(ticket)
   }
@@ -290,7 +284,7 @@ export class CallOrder {
       if (ticket.blocker === null) continue
       this.#unpark(ticket)
       const blocker = this.#park(ticket)
-      if (blocker === undefined) ticket.onTurn?.()
+      if (blocker === undefined) ticket.announceTurn()
       // The wait for the writes between two updates is part of the second one's turn, or an overloaded line would refuse every update.
       else if (ticket.kind === 'update' && blocker.kind !== 'update') ticket.begin(this.clock.now())
     }

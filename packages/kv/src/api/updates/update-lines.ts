@@ -2,7 +2,7 @@
  * Runs a store's updates in call order. When an update's turn has come, it starts a round (update-round.ts), and takes along the updates
  * behind it on its busiest key.
  */
-import type { BalsaError } from '@balsa/raft'
+import { type BalsaError, invariant } from '@balsa/raft'
 import { CallMap, runningUpdateFunction } from '@balsa/raft/internal'
 import { keyToString } from '../../backend/byte-string.js'
 import type { CallOrder } from '../order/call-order.js'
@@ -101,12 +101,15 @@ export class UpdateLines {
     const steps = planRound(this.#order, first, limits.size)
     const updates = steps.map(({ waiting }) => waiting)
     const round = new Round(this.#environment, steps, limits, (waiting, seen) => this.#runFunction(waiting, seen))
-    for (const waiting of updates) waiting.round = round
+    for (const waiting of updates) {
+      invariant(waiting.round === null && !waiting.isSettled, 'a pending update is in one round at a time')
+      waiting.round = round
+    }
     void round.run().then(() => {
       for (const waiting of updates) {
         waiting.round = null
         waiting.hasHadRound = true
-        waiting.ticket.begunMs = null
+        waiting.ticket.resetTurn()
         if (!waiting.isSettled) this.#startSoon(waiting)
       }
     })

@@ -145,8 +145,7 @@ export class Round implements RoundControl {
   #progressOf(write: Ticket): Promise<void> {
     return new Promise((resolve) => {
       this.wake = resolve
-      write.onProgress ??= []
-      write.onProgress.push(resolve)
+      write.onProgress(resolve)
     })
   }
 
@@ -239,7 +238,7 @@ export class Round implements RoundControl {
       if (!isFirst && error instanceof BalsaError && error.family === 'refused') waiting.waitAgain()
       else waiting.fail(error)
     } finally {
-      ticket.link = null
+      ticket.unlink()
       if (waiting.isSettled) this.#limits.window.ended(turn, update.budget.hasTime)
     }
     this.end()

@@ -1,4 +1,4 @@
-import { BalsaError, type Clock } from '@balsa/raft'
+import { BalsaError, type Clock, invariant } from '@balsa/raft'
 import { type CancelReason, PendingCall } from '@balsa/raft/internal'
 import type { Ticket } from '../order/ticket.js'
 import type { FunctionRun } from './function-run.js'
@@ -52,11 +52,13 @@ export class WaitingUpdate extends PendingCall {
   }
 
   startWrite(): void {
+    invariant(this.#state === 'pending', 'an update has one write in flight, and none after it has settled')
     this.#state = 'writing'
   }
 
   /** Ends a write that had no effect. */
   waitAgain(): void {
+    invariant(this.#state === 'writing', 'only an update that has sent its write waits again')
     this.#state = 'pending'
     if (this.#refusal !== null) this.fail(this.#refusal)
   }
