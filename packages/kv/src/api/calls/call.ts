@@ -6,6 +6,7 @@ import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { ChainLink } from './chain-link.js'
 import type { ClientSession } from './client-session.js'
+import { HAS_FALLBACK } from './option-symbols.js'
 import { refusalError } from '../../model/refusal-error.js'
 
 export interface CallEnvironment {
@@ -76,6 +77,7 @@ const SETTLED: CallState = { name: 'settled' }
  * reports a refusal only if that count is 0, because an undecided attempt may have taken effect or may do so later.
  */
 export class Call extends PendingCall {
+  readonly hasFallback: boolean
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
   /** Whether the request changes state, so that its outcome can be unknown. */
@@ -107,6 +109,7 @@ export class Call extends PendingCall {
   ) {
     super(environment.clock, { deadlineMs: options.deadlineMs ?? environment.defaultDeadlineMs, signal: options.signal })
     this.#environment = environment
+    this.hasFallback = HAS_FALLBACK in options
     this.#owner = owner
     this.#isWrite = isWrite
     this.#resolve = resolve
@@ -207,7 +210,7 @@ export class Call extends PendingCall {
     if (this.#state.name !== 'active' || !this.#attempts.delete(id)) return
     if (error.family === 'refused') this.#ruleOut()
     this.#lastError = error
-    if (retryAfterMs === null) this.fail(endOf(error))
+    if (retryAfterMs === null || (this.hasFallback && error.code === 'NO_SPACE')) this.fail(endOf(error))
     // A late failure of an older attempt schedules no retry: the newest attempt has its own timer.
     else if (id === this.#nextAttempt - 1) this.#tryAgainIn(retryAfterMs)
   }

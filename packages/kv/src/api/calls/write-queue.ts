@@ -213,7 +213,7 @@ export class WriteQueue {
     for (const writes of [this.#inFlight, this.#waiting]) {
       for (const call of writes.keys()) {
         const { draft, stage } = writes.get(call) as Write
-        if (!addsData(draft)) for (const refused of ahead.splice(0)) refused.fail(refusal)
+        if (!addsData(draft) || call.hasFallback) for (const refused of ahead.splice(0)) refused.fail(refusal)
         // A write that awaits its response is left until it has been refused too, or its outcome would be unknown.
         else if (stage !== 'sent') ahead.push(call)
       }
