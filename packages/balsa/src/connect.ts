@@ -23,10 +23,12 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal
   /** Time limit of each call and of connecting, in ms. Default 10,000. */
   readonly deadlineMs?: number
+  /** Keeps the order of writes across keys even while one waits for a busy key, which then delays all later writes. Default false. */
+  readonly strictOrder?: boolean
 }
 
 /** Options of {@link connect} for a cluster with a `secret`, which needs no client port. */
-export interface SecretConnectOptions extends Pick<ConnectOptions, 'signal' | 'deadlineMs'> {
+export interface SecretConnectOptions extends Pick<ConnectOptions, 'signal' | 'deadlineMs' | 'strictOrder'> {
   /** Maps the names of one or more members to the `host:port` of their peer ports, as in `openStore`. The client learns the others. */
   readonly members: Readonly<Record<string, string>>
   /** The cluster's secret. It gives all rights, even if users and roles are enabled. Undefined is refused. */
@@ -50,6 +52,7 @@ const OPTIONS: OptionKinds<AnyOptions> = {
   login: 'object',
   signal: 'signal',
   deadlineMs: 'number',
+  strictOrder: 'boolean',
 }
 const TLS: OptionKinds<TlsOptions> = { ca: 'any', cert: 'any', key: 'any' }
 const LOGIN: OptionKinds<Login> = { user: 'string', password: 'string' }
@@ -92,12 +95,12 @@ export function connect(options: AnyOptions): Promise<Client | EtcdStore> {
 
 async function openClient(options: AnyOptions, warn: (message: string) => void): Promise<Client | EtcdStore> {
   checkOptions('connect', options, OPTIONS)
-  const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS } = options
+  const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS, strictOrder = false } = options
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
   if ((options.members ?? options.secret ?? options.previousSecret ?? options.clusterToken) !== undefined) {
     const access = readAccess(options)
     requireNetwork('connect to a cluster')
-    const client = Client.open({ ...access.clientOptions, deadlineMs, warn })
+    const client = Client.open({ ...access.clientOptions, deadlineMs, strictOrder, warn })
     return whenReachable(client, access, () => client.status(call))
   }
   if (tls !== undefined) checkOptions('tls', tls, TLS)
@@ -110,7 +113,7 @@ async function openClient(options: AnyOptions, warn: (message: string) => void):
   requireNetwork('connect to a cluster')
   const credentials = new ClientCredentials(tls, tlsFiles)
   const clock = new NodeClock()
-  const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs, jobs: NODE_JOB_PORTS, warn }
+  const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs, strictOrder, jobs: NODE_JOB_PORTS, warn }
   switch (protocol) {
     case 'balsa': {
       if (secure > 0 && secure < endpoints.length) throw new BalsaError('INVALID', 'cannot mix https:// and plain endpoints')

@@ -10,6 +10,8 @@ export interface SessionStoreOptions {
   readonly jobs?: JobPorts
   /** The default time limit of a call. Default 10,000 ms. */
   readonly deadlineMs?: number
+  /** Keeps the order of writes across keys even while one waits for a busy key, which then delays all later writes. Default false. */
+  readonly strictOrder?: boolean
   /** A call that gets no response for this long tries another member. Default: never. */
   readonly attemptTimeoutMs?: number
   /** The cluster drops this client's session after it has been idle for this long. Default 60,000 ms. */
