@@ -23,8 +23,8 @@ export class DurableWordList extends WordList {
   /** Decides whether to flush after a batch. */
   readonly #shouldFlush: () => boolean
   #index: number
-  /** The durable end of the log. Unlimited until the replica first reports it. */
-  #limit = Number.POSITIVE_INFINITY
+  /** The durable end of the log. */
+  #limit = 0
   flushes = 0
   /** The number of states that are open for transfer to peers. */
   open = 0

@@ -168,6 +168,22 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
+  it('a member starts after a crash during a restore', async () => {
+    const cluster = await new Durables().open(3)
+    const leader = await cluster.leader()
+    const away = cluster.members.find((member) => member !== leader) as TestMember
+    await cluster.crash(away)
+    await write(cluster, leader, ...words(0, 60))
+    await cluster.restart(away)
+    away.machine.restore = () => Promise.reject(new Error('killed'))
+    await cluster.run(away.replica.closed)
+    await cluster.crash(away)
+    await cluster.restart(away)
+    expect(away.machine.restores).toBe(1)
+    await sameWords(cluster, words(0, 60))
+    await cluster.close()
+  })
+
   it('a snapshot that the service requests contains the whole durable state', async () => {
     const cluster = await new Durables().open(1)
     const [member] = cluster.members as [TestMember]

@@ -17,6 +17,8 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
   const held = machine.durable?.appliedIndex ?? 0
   const below = snapshot ?? START
   if (held > lastIndex) throw aheadOfLog(held, lastIndex)
+  // Report the log's end first: a restore ends with a flush, which waits for that report.
+  machine.durable?.logDurable(lastIndex)
   if (machine.durable === undefined || machine.durable === null || held < below.index) {
     await restoreMachine(machine, storage, snapshot, () => false)
     return { index: below.index, term: below.term, timeMs: below.timeMs }
