@@ -114,6 +114,7 @@ async function planMember<Result, Query, Answer>(
         metrics.meters,
       )
       metrics.watch(replica, logger)
+      if (options.logger === undefined) replica.onSnapshotFailure(({ message }) => warn(`${message}; retrying later`))
       if (options.call === 'Replica.open' && isNewCluster) raiseVersionWhenSupported(replica)
       return new ReplicaFront(replica, { ...ports, token, electionTimeoutMs: core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS })
     },

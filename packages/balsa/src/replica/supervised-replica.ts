@@ -90,6 +90,7 @@ export class SupervisedReplica {
       transferLeadership: (target, call) => this.#guard(this.#current.transferLeadership(target, call), call),
       on: (type, listener) => this.#subscribe((replica) => replica.on(type, listener)),
       onStall: (listener) => this.#subscribe((replica) => replica.onStall(listener)),
+      onSnapshotFailure: (listener) => this.#subscribe((replica) => replica.onSnapshotFailure(listener)),
       handlePeerCalls: (method, handler) => this.#subscribe((replica) => replica.handlePeerCalls(method, handler)),
       events: (options) => (reopens ? { [Symbol.asyncIterator]: () => this.#events(options) } : this.#current.events(options)),
       reportUnfit: (reason) => this.#setUp('unfit', (replica) => replica.reportUnfit(reason)),

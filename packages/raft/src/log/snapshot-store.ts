@@ -165,8 +165,8 @@ export class FileSnapshotStore implements SnapshotStore {
     try {
       meta = await this.#writeFile(LOCAL_NAME, description, chunks, chunks === null ? fileSystem : nonWaiting)
     } catch (error) {
-      // Remove the partial file, which has taken all the free space.
-      if (isDiskFull(error)) await this.#removeLocal()
+      // Remove the partial file, which may have taken all the free space. After any other fatal error, the next start removes it.
+      if (isDiskFull(error) || (error instanceof BalsaError && error.code === 'UNAVAILABLE')) await this.#removeLocal()
       throw error
     }
     return this.#place(meta, LOCAL_NAME)

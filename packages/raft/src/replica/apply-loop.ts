@@ -1,11 +1,12 @@
 import type { Storage } from '../log/storage.js'
-import { BalsaError, invariant, messageOf } from '../base/errors.js'
+import { BalsaError, invariant } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
 import { requireSessionSupport } from './sessions/session-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../base/types.js'
 import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import type { ConsensusCore } from './consensus-core.js'
+import { machineFailure } from './machine-failure.js'
 import type { ProposalTable } from './proposals.js'
 
 export interface ApplyLimits {
@@ -414,24 +415,12 @@ export class ApplyLoop<Result> {
   }
 }
 
-const DISK_CODES: ReadonlySet<string> = new Set(['CORRUPT', 'DISK_FULL', 'IO_ERROR', 'NEWER_VERSION'])
-
 function positionOf(entry: Entry | undefined): LogPosition | null {
   return entry === undefined ? null : { index: entry.index, term: entry.term, timeMs: entry.timeMs }
 }
 
 function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof (value as { readonly then?: unknown } | null | undefined)?.then === 'function'
-}
-
-/** Wraps an error of the state machine as fatal. Disk errors keep their own, more precise code. */
-export function machineFailure(step: 'apply' | 'restore' | 'snapshot', error: unknown): BalsaError {
-  if (error instanceof BalsaError && DISK_CODES.has(error.code)) return error
-  const text = messageOf(error)
-  return new BalsaError('STATE_MACHINE_FAILED', `the state machine failed in ${step}: ${text}`, {
-    hint: 'The member stopped to avoid diverging from the others. Fix the state machine and restart it.',
-    cause: error,
-  })
 }
 
 async function* empty(): AsyncGenerator<Uint8Array> {}

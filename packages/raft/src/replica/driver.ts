@@ -94,6 +94,7 @@ export class Driver<Result> {
   readonly #automatic: AutomaticTransfer | null
   /** Called after each iteration, to check the conditions that callers wait for. */
   readonly watchers = new Set<() => void>()
+  readonly snapshotFailureListeners = new Set<(error: BalsaError) => void>()
 
   readonly #writeBatching: GroupCommit
   readonly #readBatching: GroupCommit
@@ -148,6 +149,8 @@ export class Driver<Result> {
       input: (input: Input): void => this.input(input),
       failed: (error: unknown): void => this.fail(error),
       track: (work: Promise<unknown>): void => this.track(work),
+      taken: (meta: SnapshotMeta): void => this.events.emit({ type: 'snapshot', meta }),
+      snapshotFailed: this.snapshotFailed,
     }
     this.applyLoop = new ApplyLoop({
       core,
@@ -164,8 +167,7 @@ export class Driver<Result> {
       },
       start: ports.start,
     })
-    const taken = (meta: SnapshotMeta): void => this.events.emit({ type: 'snapshot', meta })
-    this.taker = new SnapshotTaker({ ...ports, core, policy, applyLoop: this.applyLoop, hooks: { ...hooks, taken } })
+    this.taker = new SnapshotTaker({ ...ports, core, policy, applyLoop: this.applyLoop, hooks })
     const catchUp = (): Promise<unknown> =>
       new Promise((resolve, reject) => this.applyLoop.whenIdle(({ index }) => void state?.flush(index).then(resolve, reject)))
     const isEnabled = (): boolean => state?.needsWholeSnapshots !== true
@@ -245,6 +247,11 @@ export class Driver<Result> {
     if (id === null) return explainNoLeader(this.core)
     const member = this.core.configuration.members.find((each) => each.id === id)
     return member === undefined ? {} : { name: member.name, address: this.#options.addressOf(member) }
+  }
+
+  readonly snapshotFailed = (error: BalsaError): void => {
+    // Defer the calls, so that a listener that throws cannot stop the replica.
+    for (const listener of this.snapshotFailureListeners) this.#clock.defer(() => listener(error))
   }
 
   /** Stops at once after a fatal error, so that no message or result comes from a broken state. */

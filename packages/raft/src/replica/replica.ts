@@ -341,10 +341,17 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   /**
    * Takes a snapshot of the applied state, and resolves when it is durable. Returns the newest snapshot if nothing was applied since it was
-   * taken. Rejects with INVALID (refused) if nothing was ever applied.
+   * taken. Rejects with INVALID (refused) if nothing was ever applied, and with UNAVAILABLE if the state machine's `snapshot` fails.
    */
   takeSnapshot(): Promise<SnapshotMeta> {
     return this.#state === 'running' ? this.#driver.taker.take() : Promise.reject(this.#stopped())
+  }
+
+  /** Calls `listener` whenever the state machine's `snapshot` fails, until disposed. The member keeps running, and tries again later. */
+  onSnapshotFailure(listener: (error: BalsaError) => void): Disposable {
+    const listeners = this.#driver.snapshotFailureListeners
+    listeners.add(listener)
+    return { [Symbol.dispose]: () => void listeners.delete(listener) }
   }
 
   /** This member's Raft role, without the cost of `status()`. */

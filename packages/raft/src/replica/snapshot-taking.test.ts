@@ -27,6 +27,7 @@ let taker: SnapshotTaker<number>
 let space: SpaceKeeper | undefined
 let inputs: Taken[]
 let failures: unknown[]
+let warnings: BalsaError[]
 
 function setUp(policy: { maxLogBytes: number; trailingEntries: number }, freeBytes?: () => number): void {
   clock = new ManualClock()
@@ -35,10 +36,12 @@ function setUp(policy: { maxLogBytes: number; trailingEntries: number }, freeByt
   machine = new WordList()
   inputs = []
   failures = []
+  warnings = []
   const hooks = {
     input: (input: Input): void => void (input.type === 'snapshotTaken' && inputs.push(input)),
     taken: (): void => undefined,
     failed: (error: unknown): void => void failures.push(error),
+    snapshotFailed: (error: BalsaError): void => void warnings.push(error),
     track: (): void => undefined,
   }
   loop = new ApplyLoop<number>({
@@ -52,7 +55,7 @@ function setUp(policy: { maxLogBytes: number; trailingEntries: number }, freeByt
     start: START,
   })
   space = freeBytes && logSpaceOf(freeBytes, clock)
-  taker = new SnapshotTaker<number>({ core, storage, machine, applyLoop: loop, policy, hooks, space })
+  taker = new SnapshotTaker<number>({ core, storage, machine, applyLoop: loop, clock, policy, hooks, space })
 }
 
 /** Appends the words to the log and commits them. Each entry counts as 32 bytes plus its word. */
@@ -273,35 +276,55 @@ describe('snapshots requested by the service', () => {
 })
 
 describe('failures during a snapshot', () => {
-  it('treats an error while reading the state as fatal', async () => {
+  const fail = (error: Error) =>
+    vi.spyOn(machine, 'snapshot').mockImplementation(() => {
+      throw error
+    })
+  async function* notBytes(): AsyncGenerator<Uint8Array> {
+    yield new ArrayBuffer(8) as unknown as Uint8Array
+  }
+
+  it.each([
+    ['an error while reading the state', () => void (machine.snapshotGate = Promise.reject(new Error('cannot read my state')))],
+    ['a synchronous exception', () => void fail(new Error('no'))],
+    ['a chunk that is not a Uint8Array', () => void (machine.snapshot = notBytes)],
+  ])('rejects the request and keeps running after %s', async (_what, breakMachine) => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a')
-    machine.snapshotGate = Promise.reject(new Error('cannot read my state'))
-    void taker.take().catch(() => undefined)
-    await settle()
-    expect(failures).toEqual([expect.objectContaining({ code: 'STATE_MACHINE_FAILED' })])
+    breakMachine()
+    await expect(taker.take()).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+    expect(failures).toEqual([])
+    expect(warnings).toHaveLength(1)
+    expect(storage.latest).toBeNull()
     expect(machine.openSnapshots).toBe(0)
   })
 
-  it('treats a synchronous exception from snapshot() as fatal', () => {
-    setUp({ maxLogBytes: -1, trailingEntries: 0 })
-    write('a')
-    machine.snapshot = () => {
-      throw new Error('no')
-    }
-    void taker.take().catch(() => undefined)
-    expect(failures).toEqual([expect.objectContaining({ code: 'STATE_MACHINE_FAILED' })])
+  it('retries with a growing pause, also without further writes', async () => {
+    setUp({ maxLogBytes: 0, trailingEntries: 0 })
+    const broken = fail(new Error('database is locked'))
+    write('a', 'b', 'c')
+    await clock.advanceAsync(250 + 500 + 1000)
+    expect(warnings).toHaveLength(4)
+    broken.mockRestore()
+    await clock.advanceAsync(2000)
+    expect(contents()).toBe('a b c')
+    expect(failures).toEqual([])
   })
 
-  it('treats a chunk that is not a Uint8Array as fatal, because the snapshot would lack the state', async () => {
-    setUp({ maxLogBytes: -1, trailingEntries: 0 })
+  it('serves a request during the pause at once', async () => {
+    setUp({ maxLogBytes: 0, trailingEntries: 0 })
+    const broken = fail(new Error('database is locked'))
     write('a')
-    machine.snapshot = async function* () {
-      yield new ArrayBuffer(8) as unknown as Uint8Array
-    }
-    void taker.take().catch(() => undefined)
-    await settle()
-    expect(failures).toEqual([expect.objectContaining({ code: 'STATE_MACHINE_FAILED' })])
+    broken.mockRestore()
+    expect(warnings).toHaveLength(1)
+    expect((await taker.take()).index).toBe(1)
+  })
+
+  it('stops if the state machine reports that its state is corrupt', () => {
+    setUp({ maxLogBytes: 0, trailingEntries: 0 })
+    fail(new BalsaError('CORRUPT', 'a bad page'))
+    write('a')
+    expect(failures).toEqual([expect.objectContaining({ code: 'CORRUPT' })])
   })
 
   it('treats a disk error as fatal', async () => {

@@ -1,12 +1,12 @@
 import { BalsaError, invariant } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
-import type { Timer } from '../ports/clock.js'
+import type { Clock, Timer } from '../ports/clock.js'
 import type { DurableState, StateMachine } from '../ports/state-machine.js'
 import { isDiskFull } from '../space/disk-space.js'
 import type { LogIndex, SnapshotMeta } from '../base/types.js'
 import { asIndex, ZERO_INDEX } from '../base/types.js'
 import type { ApplyLoop, SnapshotPoint } from './apply-loop.js'
-import { machineFailure } from './apply-loop.js'
+import { SnapshotError, snapshotFailure } from './machine-failure.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'
@@ -15,9 +15,12 @@ import type { TransferHooks } from './snapshot-transfer.js'
 
 interface TakingHooks extends TransferHooks {
   taken(meta: SnapshotMeta): void
+  /** Called when the state machine could not produce a snapshot. The member keeps running. */
+  snapshotFailed(error: BalsaError): void
 }
 
 const MIN_RETRY_MS = 250
+const MAX_BACKOFF_MS = 30_000
 /** The pause after a snapshot that did not fit, as a multiple of the failed attempt's duration. */
 const RETRY_FACTOR = 4
 
@@ -40,6 +43,8 @@ type Phase =
   | { readonly type: 'writing'; readonly sinceMs: number }
   /** The last attempt did not fit on the disk. */
   | { readonly type: 'pausing'; readonly timer: Timer }
+  /** The state machine failed in the last attempt. */
+  | { readonly type: 'backingOff'; readonly timer: Timer }
 
 const IDLE: Phase = { type: 'idle' }
 
@@ -59,6 +64,8 @@ export class SnapshotTaker<Result> {
   readonly #policy: SnapshotPolicy
   readonly #hooks: TakingHooks
   readonly #space: SpaceKeeper | undefined
+  readonly #clock: Clock
+  #backoffMs = MIN_RETRY_MS
   #waiters: Waiter[] = []
   #phase = IDLE
   /** Index of the newest snapshot, taken or installed. */
@@ -79,6 +86,7 @@ export class SnapshotTaker<Result> {
     readonly storage: Storage
     readonly machine: StateMachine<Result>
     readonly applyLoop: ApplyLoop<Result>
+    readonly clock: Clock
     readonly policy: SnapshotPolicy
     readonly hooks: TakingHooks
     readonly space?: SpaceKeeper | undefined
@@ -87,6 +95,7 @@ export class SnapshotTaker<Result> {
     this.#storage = options.storage
     this.#machine = options.machine
     this.#applyLoop = options.applyLoop
+    this.#clock = options.clock
     this.#policy = options.policy
     this.#hooks = options.hooks
     this.#space = options.space
@@ -102,8 +111,12 @@ export class SnapshotTaker<Result> {
     const { appliedIndex } = this.#applyLoop
     if (this.#phase !== IDLE || appliedIndex <= this.#snapshotIndex || !this.#hasConfigurationAt(appliedIndex)) return
     if (isSnapshotDue(this.#policy, log) || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
-      this.#request(!this.#core.isWitness && this.#durable?.needsWholeSnapshots !== true && this.#durable !== null ? 'reference' : 'whole')
+      this.#request(this.#compactionKind)
     }
+  }
+
+  get #compactionKind(): Kind {
+    return !this.#core.isWitness && this.#durable?.needsWholeSnapshots !== true && this.#durable !== null ? 'reference' : 'whole'
   }
 
   /**
@@ -123,7 +136,7 @@ export class SnapshotTaker<Result> {
   /** Returns null if `meta` contains the whole state. Otherwise resolves to a snapshot that does, or rejects like `take`. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
     if (this.#durable === null || this.#isWhole(meta)) return null
-    return this.take().then((latest) => (this.#isWhole(latest) ? latest : this.#awaitWhole(latest.index)))
+    return this.#take().then((latest) => (this.#isWhole(latest) ? latest : this.#awaitWhole(latest.index)))
   }
 
   #isWhole({ index, checksum }: SnapshotMeta): boolean {
@@ -140,9 +153,16 @@ export class SnapshotTaker<Result> {
 
   /**
    * Takes a snapshot on request. Resolves to a durable snapshot at or above the applied index, which may be the existing one. Rejects with
-   * INVALID (refused) if nothing was ever applied.
+   * INVALID (refused) if nothing was ever applied, and with UNAVAILABLE if the state machine fails.
    */
   take(): Promise<SnapshotMeta> {
+    const taken = this.#take()
+    // Only a peer waits for the backoff, because the core repeats a failed request by itself.
+    if (this.#phase.type === 'backingOff') this.#retry()
+    return taken
+  }
+
+  #take(): Promise<SnapshotMeta> {
     const index = this.#applyLoop.appliedIndex
     const latest = this.#storage.snapshots.latest
     if (this.#storage.snapshots.isLatestLost !== true && latest !== null && latest.index >= index) {
@@ -168,7 +188,7 @@ export class SnapshotTaker<Result> {
   }
 
   stop(cause?: unknown): void {
-    if (this.#phase.type === 'pausing') this.#phase.timer.cancel()
+    if ('timer' in this.#phase) this.#phase.timer.cancel()
     this.#phase = { type: 'stopped' }
     this.#space?.setShortage('snapshot', null)
     for (const waiter of this.#waiters) waiter.reject(stopped(cause))
@@ -231,7 +251,7 @@ export class SnapshotTaker<Result> {
     try {
       this.#finish('whole', this.#core.isWitness ? write(null) : this.#withCapture(write), index)
     } catch (error) {
-      this.#hooks.failed(machineFailure('snapshot', error))
+      this.#failed(snapshotFailure(error))
     }
   }
 
@@ -244,14 +264,31 @@ export class SnapshotTaker<Result> {
   readonly #failed = (error: unknown): void => {
     const phase = this.#phase
     if (this.#stopped) return
+    if (error instanceof SnapshotError) return this.#backOff(error)
     const keeper = this.#space
     if (keeper?.givesWay !== true || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
     keeper.setShortage('snapshot', error)
-    const timer = keeper.clock.setTimer(Math.max(MIN_RETRY_MS, RETRY_FACTOR * (keeper.clock.now() - phase.sinceMs)), () => {
-      this.#phase = IDLE
-      this.#request('whole')
-    })
+    const timer = keeper.clock.setTimer(Math.max(MIN_RETRY_MS, RETRY_FACTOR * (keeper.clock.now() - phase.sinceMs)), this.#retry)
     this.#phase = { type: 'pausing', timer }
+  }
+
+  #backOff(error: SnapshotError): void {
+    this.#space?.setShortage('snapshot', null)
+    // A durable state compacts its log without a copy, so it needs another attempt only if one is requested.
+    const next = (): void => {
+      if (this.#waiters.length > 0 || this.#compactionKind === 'whole') this.#retry()
+      else this.#phase = IDLE
+    }
+    this.#phase = { type: 'backingOff', timer: this.#clock.setTimer(this.#backoffMs, next) }
+    this.#backoffMs = Math.min(2 * this.#backoffMs, MAX_BACKOFF_MS)
+    for (const waiter of this.#waiters.splice(0)) waiter.reject(error)
+    this.#hooks.snapshotFailed(error)
+  }
+
+  readonly #retry = (): void => {
+    if ('timer' in this.#phase) this.#phase.timer.cancel()
+    this.#phase = IDLE
+    this.#request('whole')
   }
 
   /** Captures the state by requesting the first chunk now. A generator runs only on that request, and would otherwise see a later state. */
@@ -271,7 +308,7 @@ export class SnapshotTaker<Result> {
         }
         isExhausted = true
       } catch (error) {
-        throw isStopped() ? error : machineFailure('snapshot', error)
+        throw isStopped() ? error : snapshotFailure(error)
       }
     }
     // Release the capture here, because the storage may end without having read from it.
@@ -283,6 +320,7 @@ export class SnapshotTaker<Result> {
     if (this.#stopped) return
     invariant(this.#phase.type === 'writing', 'one snapshot at a time')
     this.#phase = IDLE
+    if (kind === 'whole') this.#backoffMs = MIN_RETRY_MS
     this.#covered(meta, kind)
     // Sample again, because the snapshot's partial file lowered earlier results.
     const [policy, log] = [this.#policy, this.#measure(Infinity)]

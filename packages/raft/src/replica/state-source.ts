@@ -4,7 +4,8 @@ import { BalsaError } from '../base/errors.js'
 import type { SnapshotDescription } from '../log/storage.js'
 import type { Clock, Random, Timer } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
-import { type ApplyLoop, machineFailure } from './apply-loop.js'
+import type { ApplyLoop } from './apply-loop.js'
+import { SnapshotError } from './machine-failure.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { PeerCalls } from './peer-calls.js'
 import { RateLimiter } from './rate-limiter.js'
@@ -28,6 +29,7 @@ interface SourceDriver {
   readonly applyLoop: Pick<ApplyLoop<unknown>, 'appliedIndex' | 'whenIdle'>
   input(input: Input): void
   fail(error: unknown): void
+  snapshotFailed(error: BalsaError): void
 }
 
 type Chunks = AsyncGenerator<Uint8Array, void, undefined>
@@ -123,9 +125,9 @@ export class StateSource {
     return next.value
   }
 
-  /** Handles a failed snapshot. A non-fatal BalsaError does not stop this member, which may have the only intact state. */
+  /** Handles a failed snapshot. Only a fatal BalsaError stops this member, which may have the only intact state. */
   #failed(error: unknown): undefined {
-    if (!(error instanceof BalsaError)) this.#driver.fail(machineFailure('snapshot', error))
+    if (!(error instanceof BalsaError)) this.#driver.snapshotFailed(new SnapshotError(error))
     else if (error.family === 'fatal') this.#driver.fail(error)
   }
 
