@@ -2,7 +2,7 @@ import { BalsaError } from '../base/errors.js'
 import { NumberMap } from '../base/number-map.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
 
-class PendingCall<Value> implements Cancellable {
+class TableCall<Value> implements Cancellable {
   guard: Guard | null = null
   readonly #table: CallTable<Value>
   readonly ref: number
@@ -25,7 +25,7 @@ class PendingCall<Value> implements Cancellable {
 export class CallTable<Value> {
   readonly #guards: CallGuards
   readonly #mayStill: string
-  readonly #pending = new NumberMap<PendingCall<Value>>()
+  readonly #pending = new NumberMap<TableCall<Value>>()
   #nextRef = 1
 
   /** `mayStill` describes what may happen after the caller gives up, for the message of OUTCOME_UNKNOWN. */
@@ -43,7 +43,7 @@ export class CallTable<Value> {
     const refusal = this.#guards.refusal(options)
     if (refusal !== null) return Promise.reject(refusal)
     return new Promise((resolve, reject) => {
-      const call = new PendingCall<Value>(this, this.#nextRef++, resolve, reject)
+      const call = new TableCall<Value>(this, this.#nextRef++, resolve, reject)
       call.guard = this.#guards.guard(call, options)
       this.#pending.set(call.ref, call)
       begin(call.ref)
@@ -62,14 +62,14 @@ export class CallTable<Value> {
     for (const ref of this.#pending.keys()) this.fail(ref, error)
   }
 
-  /** Rejects a call whose caller has given up. Only PendingCall calls this. */
+  /** Rejects a call whose caller has given up. Only TableCall calls this. */
   cancel(ref: number, reason: CancelReason, cause: unknown): void {
     const why = reason === 'ABORTED' ? 'the caller aborted' : 'the deadline passed'
     const details = cause === undefined ? {} : { cause }
     this.fail(ref, new BalsaError('OUTCOME_UNKNOWN', `${why}: ${this.#mayStill}`, details))
   }
 
-  #take(ref: number): PendingCall<Value> | undefined {
+  #take(ref: number): TableCall<Value> | undefined {
     const call = this.#pending.get(ref)
     this.#pending.delete(ref)
     call?.guard?.release()
