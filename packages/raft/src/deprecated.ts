@@ -106,11 +106,6 @@ export type {
   /** @deprecated Internal. */ ConnectionHandlers,
   /** @deprecated Internal. */ Dialer,
 } from './ports/connection.js'
-export type {
-  /** @deprecated Internal. */ IncomingState,
-  /** @deprecated Internal. */ SharedState,
-  /** @deprecated Internal. */ StateTransfer,
-} from './ports/shared-state.js'
 export {
   /** @deprecated Internal. */ LANES,
 } from './ports/transport.js'

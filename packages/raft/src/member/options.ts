@@ -11,7 +11,7 @@ import type { FileSystem } from '../ports/file-system.js'
 import type { Transport } from '../ports/transport.js'
 import type { SpaceKeeper, SpacePorts } from '../space/space-keeper.js'
 import type { SelfRepairOptions } from '../repair/self-repair.js'
-import type { ReplicaOptions } from '../replica/options.js'
+import type { AnyReplicaOptions } from '../replica/options.js'
 import type { Replica } from '../replica/replica.js'
 import type { Configuration, Identity, Member, MemberId } from '../base/types.js'
 import type { StartingPoint, StartPlan } from './bootstrap-decision.js'
@@ -78,7 +78,7 @@ export interface Discovery extends Pick<StartPlan, 'addresses' | 'sameAddress' |
 }
 
 export type ReplicaSettings<Result, Query, Answer> = Omit<
-  ReplicaOptions<Result, Query, Answer>,
+  AnyReplicaOptions<Result, Query, Answer>,
   'id' | 'identity' | 'clock' | 'random' | 'transport' | 'storage'
 >
 

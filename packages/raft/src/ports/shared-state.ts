@@ -17,9 +17,11 @@ export interface StateTransfer {
   receive(index: LogIndex): Promise<IncomingState>
 }
 
+/** A point-in-time view of a state that is being sent to a peer. */
 export interface SharedState {
   /** The state includes exactly the log entries up to this index. */
   readonly index: number
+  /** The number of bytes to send. */
   readonly sizeBytes: number
   /** Reads exactly `length` bytes at `offset`. A range may be read again, and then gives equivalent but not always identical bytes. */
   read(offset: number, length: number): Promise<Uint8Array>
@@ -29,6 +31,7 @@ export interface SharedState {
   close(): void
 }
 
+/** A state that is being received from a peer. */
 export interface IncomingState {
   /** Appends the next bytes. The receiver may keep them, because the caller never changes them. */
   write(data: Uint8Array): Promise<void>

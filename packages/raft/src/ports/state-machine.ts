@@ -5,7 +5,10 @@ import type { StateTransfer } from './shared-state.js'
 export interface AppliedCommand {
   readonly index: LogIndex
   readonly term: Term
-  /** Cluster time in ms, stamped by the leader and never decreasing: the only clock `apply` may use. */
+  /**
+   * Cluster time in ms, stamped by the leader and never decreasing: the only clock `apply` may use. It starts at 0 in a new cluster, so it
+   * is not a date. Put dates into the command.
+   */
   readonly timeMs: number
   /** The bytes belong to the log: they may be kept, but not changed. Never a `Buffer`, whatever was proposed. */
   readonly command: Uint8Array
@@ -27,7 +30,10 @@ export interface StateMachine<Result = unknown, Query = unknown, Answer = unknow
   apply(batch: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly Result[] | Promise<readonly Result[]>
   /** Reads applied state. Synchronous, so that nothing can be applied in between. */
   query(query: Query): Answer
-  /** Captures the state synchronously. The chunks may be read later, while further commands are applied. */
+  /**
+   * Captures the state synchronously. The chunks may be read later, while the state changes and other snapshots are open. After a throw,
+   * the member keeps running and tries again later.
+   */
   snapshot(): AsyncIterable<Uint8Array>
   /** Replaces the whole state. An empty stream means the empty state. */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
@@ -42,32 +48,63 @@ export interface StateMachine<Result = unknown, Query = unknown, Answer = unknow
 }
 
 /**
- * A state that is on a disk of its own, with the index that belongs to it. It begins where it was, only what the log holds behind that is
- * applied, and to compact the log nothing has to be copied: a {@link reference} takes the place of the state in the snapshot.
+ * A state machine that keeps its state on disk. `apply` stores its changes and the index of its last command in one transaction. The
+ * replica applies only what its own log has synced, continues after that index at a restart, and compacts the log without a copy.
+ */
+export interface DiskStateMachine<Result = unknown, Query = unknown, Answer = unknown>
+  extends Omit<StateMachine<Result, Query, Answer>, 'durable' | 'restore'> {
+  /**
+   * Replaces the whole state, and stores `index` as its applied index. The index must not reach the disk before the rest of the state:
+   * after a crash, a lower index makes the replica restore again. An empty stream means the empty state.
+   */
+  restore(chunks: AsyncIterable<Uint8Array>, index: LogIndex): Promise<void>
+  /** The stored index, and how to sync and close the files. */
+  readonly durable: DiskState
+}
+
+/** What the replica needs to know about the files of a {@link DiskStateMachine}. */
+export interface DiskState {
+  /** The index that `apply` or `restore` stored last, or 0 for a new state. The replica reads it when it starts. */
+  readonly appliedIndex: number
+  /**
+   * Makes all that is applied survive a power loss, because the log is about to drop it. A returned promise is awaited before the next
+   * `apply` or `restore`. A throw stops the member.
+   */
+  flush(): unknown
+  /**
+   * Closes the files, and may return a promise. `Replica.open` of `balsa` calls it when the member has stopped or failed to start, before
+   * it unlocks the directory. With `balsa/raft`, call it yourself.
+   */
+  close?(): unknown
+}
+
+/**
+ * State on disk for an engine that decides itself when applied entries reach the disk. Unlike a {@link DiskStateMachine}, it gets committed
+ * entries before the local log has synced them, and must keep them off its disk until {@link logDurable} covers them.
  */
 export interface DurableState {
-  /** Everything up to this index of the log is in the state, and nothing behind it. After a loss of power: some such index that was. */
+  /** The state includes exactly the entries up to this index. After a power loss it may be lower, but must match the stored state. */
   readonly appliedIndex: number
-  /** About as much as a peer would be sent that needs all of it: no more than a quarter of that is kept of the log for peers. */
+  /** The approximate size of the whole state. The log that is kept for a lagging peer may grow by a quarter of it. */
   readonly sizeBytes: number
-  /** Null when the next batch may come at once; otherwise resolves when the disk has caught up. Reads do not wait for it. */
+  /** Returns null if the next batch may be applied at once, or else a promise that delays it. Reads do not wait for it. */
   ready?(): Promise<void> | null
   /**
-   * The log holds everything up to `index` on its disk. Nothing behind it may become durable in the state: else a state that is ahead of
-   * its log could not be told from one whose log was exchanged.
+   * Reports that the local log is synced up to `index`, first before any `apply`, `restore` or `flush`. No later entry may reach the
+   * state's disk: a member whose state is ahead of its log stops with CORRUPT. The index falls while the log replaces entries.
    */
   logDurable(index: LogIndex): void
   /**
-   * Called between two batches, when everything up to `index` is applied. Resolves when that is durable, and `appliedIndex` is at least
-   * `index` also after the next start.
+   * Called between two batches, when all entries up to `index` are applied. Resolves when they are durable. From then on `appliedIndex`
+   * must be at least `index`, also after a restart, and even if that entry was not a command.
    */
   flush(index: LogIndex): Promise<void>
   /**
-   * What stands in a snapshot of `index` in place of the state. `restore` takes it as well: then it has nothing to do, or throws CORRUPT
-   * (fatal) when the own state is older than that.
+   * Returns the bytes that a snapshot at `index` holds in place of the state. `restore` must recognize them: it does nothing if the state
+   * has reached `index`, and otherwise throws CORRUPT (fatal).
    */
   reference(index: LogIndex): AsyncIterable<Uint8Array>
-  /** How a peer that needs all of the state gets it as it is. Absent: it gets a snapshot. All members have it, or none. */
+  /** Sends the state's files to a peer directly. Without it, the peer gets a snapshot. All members must have it, or none. */
   readonly transfer?: StateTransfer
   /**
    * True while a peer, or this member after a rollback, may be unable to read the state's files. Snapshots then hold the whole state

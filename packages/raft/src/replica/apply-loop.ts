@@ -6,6 +6,7 @@ import { requireSessionSupport } from './sessions/session-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../base/types.js'
 import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import type { ConsensusCore } from './consensus-core.js'
+import { DiskMachine, refuseReference } from './disk-machine.js'
 import { machineFailure } from './machine-failure.js'
 import type { ProposalTable } from './proposals.js'
 
@@ -33,6 +34,8 @@ export interface SnapshotPoint extends LogPosition {
 
 export const START: LogPosition = { index: ZERO_INDEX, term: ZERO_TERM, timeMs: 0 }
 
+type ApplyListener = (commands: number, durationMs: number) => void
+
 export interface ApplyHooks {
   /** Called after a batch has been applied, while the state machine is idle. */
   applied(index: LogIndex, bytes: number): void
@@ -42,6 +45,9 @@ export interface ApplyHooks {
   /** Registers work that a clean stop must wait for. */
   track(work: Promise<unknown>): void
 }
+
+/** The key of a replica's apply loop, for its metrics and backups. It is a symbol so that it stays out of the public API. */
+export const APPLY_LOOP: unique symbol = Symbol('apply loop')
 
 /** Added to each payload to estimate the growth of the log. */
 const ENTRY_OVERHEAD_BYTES = 32
@@ -81,6 +87,8 @@ interface PendingRestore {
 export class ApplyLoop<Result> {
   /** Called with the last entry of each batch or snapshot, before the state machine gets it. */
   beforeApply: ((last: LogPosition) => void) | null = null
+  /** Called with the number of commands that a call of `apply` has applied, and its duration. */
+  afterApply: ApplyListener | null = null
   readonly #core: ConsensusCore
   readonly #storage: Storage
   readonly #machine: StateMachine<Result>
@@ -95,6 +103,8 @@ export class ApplyLoop<Result> {
   /** The applied index at startup. The core's commit index may still be lower. */
   readonly #startIndex: LogIndex
   #commitIndex: LogIndex
+  /** Returns the last index that may be applied once it is committed. */
+  readonly #ceiling: () => number
   #restore: PendingRestore | null = null
   #phase: Phase = 'ready'
   #stopped = false
@@ -103,7 +113,7 @@ export class ApplyLoop<Result> {
   #idleCallbacks: ((point: SnapshotPoint) => void)[] = []
   /** The unapplied remainder of the last batch, kept to avoid reading it from disk again. */
   #rest: readonly Entry[] = NO_ENTRIES
-  #timeUpAtMs = 0
+  #calledAtMs = 0
   /** `isTimeUp` has returned true during this batch. Only then may the state machine return early. */
   #wasTimeUp = false
 
@@ -118,6 +128,8 @@ export class ApplyLoop<Result> {
     readonly hooks: ApplyHooks
     /** The last entry that the state machine has already applied. */
     readonly start: LogPosition
+    /** How far the local log is synced. Only a state on disk needs it. */
+    readonly durableEnd?: { readonly index: number } | null
   }) {
     this.#core = options.core
     this.#storage = options.storage
@@ -130,6 +142,7 @@ export class ApplyLoop<Result> {
     this.#position = options.start
     this.#startIndex = options.start.index
     this.#commitIndex = options.start.index
+    this.#ceiling = options.machine instanceof DiskMachine ? () => options.durableEnd?.index ?? 0 : () => Infinity
   }
 
   get appliedIndex(): LogIndex {
@@ -186,7 +199,11 @@ export class ApplyLoop<Result> {
 
   /** Whether `pump` would start a batch or a restore. */
   get hasWork(): boolean {
-    return this.#phase === 'ready' && !this.#stopped && (this.#restore !== null || this.#position.index < this.#commitIndex)
+    return this.#phase === 'ready' && !this.#stopped && (this.#restore !== null || this.#position.index < this.#lastApplicable)
+  }
+
+  get #lastApplicable(): number {
+    return Math.min(this.#commitIndex, this.#ceiling())
   }
 
   /** Starts the next batch or restore, unless one is running. Applies at most one batch before it returns. */
@@ -213,7 +230,7 @@ export class ApplyLoop<Result> {
       return
     }
     const from = asIndex(this.#position.index + 1)
-    const to = asIndex(Math.min(this.#commitIndex, this.#position.index + this.#limits.maxApplyEntries))
+    const to = asIndex(Math.min(this.#lastApplicable, this.#position.index + this.#limits.maxApplyEntries))
     const entries = this.#core.entries(from, to, this.#limits.maxApplyBytes)
     const rest = this.#rest
     this.#rest = NO_ENTRIES
@@ -269,6 +286,7 @@ export class ApplyLoop<Result> {
         hint: '`apply` returns a list with one result for each command.',
       })
     }
+    this.afterApply?.(results.length, this.#clock.now() - this.#calledAtMs)
     const firstLeft = commands[results.length]
     if (firstLeft === undefined) return this.#applied(entries, results)
     const done = firstLeft.index - this.#position.index - 1
@@ -303,7 +321,7 @@ export class ApplyLoop<Result> {
   }
 
   #callMachine(commands: readonly AppliedCommand[]): readonly Result[] | Promise<readonly Result[]> {
-    this.#timeUpAtMs = this.#clock.now() + this.#limits.maxApplyMs
+    this.#calledAtMs = this.#clock.now()
     this.#wasTimeUp = false
     try {
       return this.#machine.apply(commands, this.#isTimeUp)
@@ -312,7 +330,7 @@ export class ApplyLoop<Result> {
     }
   }
 
-  readonly #isTimeUp = (): boolean => (this.#wasTimeUp ||= this.#clock.now() >= this.#timeUpAtMs)
+  readonly #isTimeUp = (): boolean => (this.#wasTimeUp ||= this.#clock.now() >= this.#calledAtMs + this.#limits.maxApplyMs)
 
   #applied(entries: readonly Entry[], results: readonly Result[]): void {
     let bytes = 0
@@ -344,7 +362,7 @@ export class ApplyLoop<Result> {
     if (this.#stopped) return
     report()
     this.#runIdleCallbacks()
-    if (this.#restore === null && this.#position.index >= this.#commitIndex) {
+    if (this.#restore === null && this.#position.index >= this.#lastApplicable) {
       this.#enter('ready')
       return
     }
@@ -438,7 +456,10 @@ export async function restoreMachine(
     try {
       let isFirst = true
       for await (const chunk of chunks) {
-        if (isFirst) requireSessionSupport(machine, chunk)
+        if (isFirst) {
+          requireSessionSupport(machine, chunk)
+          refuseReference(machine, chunk)
+        }
         isFirst = false
         if (isStopped()) throw new BalsaError('STOPPED', 'the replica stops')
         yield chunk
@@ -449,7 +470,7 @@ export async function restoreMachine(
     }
   }
   try {
-    await machine.restore(checked())
+    await (machine instanceof DiskMachine ? machine.restore(checked(), meta?.index) : machine.restore(checked()))
   } catch (error) {
     // A storage error is the root cause, so prefer it to the state machine's.
     throw broken instanceof BalsaError ? broken : machineFailure('restore', error)

@@ -166,6 +166,7 @@ export class Driver<Result> {
         restored: (meta) => this.#restored(meta),
       },
       start: ports.start,
+      durableEnd: this.#durableEnd,
     })
     this.taker = new SnapshotTaker({ ...ports, core, policy, applyLoop: this.applyLoop, hooks })
     const catchUp = (): Promise<unknown> =>

@@ -18,6 +18,10 @@ export class DurableEnd {
     report(index)
   }
 
+  get index(): number {
+    return this.#index
+  }
+
   begun({ entries, installSnapshot }: PersistEffect): void {
     const start = installSnapshot?.index ?? 0
     const first = installSnapshot === null ? (entries[0]?.index ?? null) : 0

@@ -26,4 +26,3 @@ export class SnapshotError extends BalsaError {
     })
   }
 }
-

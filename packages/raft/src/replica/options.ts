@@ -12,6 +12,7 @@ import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { AppliedRecordOptions } from './applied-record.js'
 import type { ApplyLimits } from './apply-loop.js'
 import type { CoreFactory } from './consensus-core.js'
+import type { AnyStateMachine } from './disk-machine.js'
 import type { LOG_SPACE, SpaceKeeper } from '../space/space-keeper.js'
 import { versionTooHigh } from './peer-versions.js'
 import type { ProposalLimits } from './proposals.js'
@@ -87,6 +88,12 @@ export interface ReplicaOptions<Result, Query, Answer> {
   readonly [LOG_SPACE]?: SpaceKeeper | undefined
 }
 
+/** The options with either kind of state machine. */
+export interface AnyReplicaOptions<Result, Query, Answer> extends Omit<ReplicaOptions<Result, Query, Answer>, 'stateMachine'> {
+  /** The state machine, with its state in memory or on disk. */
+  readonly stateMachine: AnyStateMachine<Result, Query, Answer>
+}
+
 export interface ResolvedReplicaOptions {
   readonly core: ResolvedCoreOptions
   readonly snapshots: SnapshotPolicy
@@ -117,7 +124,7 @@ const DEFAULT_LIMITS: ReplicaLimits = {
 const DEFAULT_SNAPSHOTS: SnapshotPolicy = { maxLogBytes: 64 * MIB, trailingEntries: 1024 }
 
 /** Validates the options and fills in defaults. Throws CONFIG or IDENTITY_MISMATCH (fatal). */
-export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOptions<Result, Query, Answer>): ResolvedReplicaOptions {
+export function resolveReplicaOptions<Result, Query, Answer>(options: AnyReplicaOptions<Result, Query, Answer>): ResolvedReplicaOptions {
   const core = resolveCoreOptions({ ...options.core, id: options.id, random: options.random })
   checkAgainst(DEFAULT_LIMITS, 'limits', options.limits)
   checkAgainst(DEFAULT_SNAPSHOTS, 'snapshots', options.snapshots)

@@ -14,14 +14,16 @@ import type { LogIndex, Member, MemberId, SnapshotMeta, Term } from '../base/typ
 import { hasRule } from '../base/version-rules.js'
 import { ZERO_INDEX } from '../base/types.js'
 import { AppliedRecord } from './applied-record.js'
+import { APPLY_LOOP, type ApplyLoop } from './apply-loop.js'
 import type { CallOptions, ProposeOptions } from './calls.js'
 import { isBytes, stopped } from './calls.js'
 import { malformedChanges, type MembershipChanged } from './changes.js'
 import type { ConsensusCore } from './consensus-core.js'
+import { DiskMachine, isDiskStateMachine } from './disk-machine.js'
 import { Driver } from './driver.js'
 import type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './events.js'
 import { FAIL } from './fail.js'
-import type { ReplicaOptions, ResolvedReplicaOptions } from './options.js'
+import type { AnyReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
 import { CONNECTED, INTRODUCE } from './peer-list.js'
@@ -118,13 +120,14 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * ownership of `storage` and `transport`, and closes them on failure.
    * @throws CONFIG, IDENTITY_MISMATCH, VERSION_MISMATCH, CORRUPT, STATE_MACHINE_FAILED, or the error of `transport.start`.
    */
-  static async open<Result, Query, Answer>(options: ReplicaOptions<Result, Query, Answer>): Promise<Replica<Result, Query, Answer>> {
+  static async open<Result, Query, Answer>(options: AnyReplicaOptions<Result, Query, Answer>): Promise<Replica<Result, Query, Answer>> {
     const { clock, random, storage, transport, stateMachine, exactlyOnce, [APPLIED_RECORD]: recordOptions, [LOG_SPACE]: space } = options
     let record: AppliedRecord | null = null
     try {
       const resolved = resolveReplicaOptions(options)
       const codec = typeof exactlyOnce === 'object' ? exactlyOnce : null
-      const machine = resolved.exactlyOnce ? new SessionMachine(stateMachine, EXACTLY_ONCE_TAG, codec) : stateMachine
+      const adapted = isDiskStateMachine(stateMachine) ? new DiskMachine(stateMachine) : stateMachine
+      const machine = resolved.exactlyOnce ? new SessionMachine(adapted, EXACTLY_ONCE_TAG, codec) : adapted
       const start = await startMachine(machine, storage)
       if (recordOptions !== undefined) record = await AppliedRecord.open(recordOptions, storage.recovered.lastIndex)
       const plan = await planRecovery(record, storage, start)
@@ -397,6 +400,11 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return this.#driver.peers.connected
   }
 
+  /** Lets the host time `apply`, and capture the state between two batches. */
+  get [APPLY_LOOP](): Pick<ApplyLoop<unknown>, 'afterApply' | 'whenIdle'> {
+    return this.#driver.applyLoop
+  }
+
   /** Also connects to members that the log does not list. */
   [INTRODUCE](members: readonly Member[]): void {
     this.#driver.peers.introduce(members)
@@ -519,8 +527,10 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   async #release(): Promise<void> {
-    const { transport, storage } = this.#ports
+    const { transport, storage, machine } = this.#ports
     const results = await Promise.allSettled([transport.close(), this.#driver.idle()])
+    // The application closes its files next, so wait for a pending flush.
+    if (machine instanceof DiskMachine) await machine.durable.ready()?.catch(() => undefined)
     results.push(...(await Promise.allSettled([storage.close(), this[RECOVERY].close()])))
     this.#driver.events.close()
     if (this.#state !== 'failed') this.#state = 'closed'

@@ -25,7 +25,7 @@ interface Surroundings {
   readonly seed?: number
   /** How long each fsync of a started member takes. */
   readonly diskMs?: number
-  readonly newMachine?: (id: MemberId) => WordList
+  readonly newMachine?: (id: MemberId, fileSystem: MemoryFileSystem) => WordList | Promise<WordList>
 }
 
 const SEGMENT_BYTES = 16 * 1024
@@ -35,7 +35,7 @@ export class TestReplicas extends VirtualCluster {
   readonly members: TestMember[] = []
   readonly #options: Options
   readonly #diskMs: number
-  readonly #newMachine: (id: MemberId) => WordList
+  readonly #newMachine: NonNullable<Surroundings['newMachine']>
 
   private constructor(options: Options, { seed = 1, diskMs = 0, newMachine = () => new WordList() }: Surroundings) {
     super(seed)
@@ -63,7 +63,7 @@ export class TestReplicas extends VirtualCluster {
     const { id, fileSystem } = member
     const { bootId, ...options } = { ...this.#options, ...given }
     const open = async (context: RunContext): Promise<void> => {
-      member.machine = this.#newMachine(id)
+      member.machine = await this.#newMachine(id, fileSystem)
       Object.assign(member, await context.startReplica({ stateMachine: member.machine, ...options }))
     }
     const settings = { random: this.random.fork(), storage: { segmentBytes: SEGMENT_BYTES }, reopens: false, ...(bootId && { bootId }) }

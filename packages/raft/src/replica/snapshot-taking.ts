@@ -6,6 +6,7 @@ import { isDiskFull } from '../space/disk-space.js'
 import type { LogIndex, SnapshotMeta } from '../base/types.js'
 import { asIndex, ZERO_INDEX } from '../base/types.js'
 import type { ApplyLoop, SnapshotPoint } from './apply-loop.js'
+import { DiskMachine } from './disk-machine.js'
 import { SnapshotError, snapshotFailure } from './machine-failure.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
@@ -158,7 +159,7 @@ export class SnapshotTaker<Result> {
   take(): Promise<SnapshotMeta> {
     const taken = this.#take()
     // Only a peer waits for the backoff, because the core repeats a failed request by itself.
-    if (this.#phase.type === 'backingOff') this.#retry()
+    if (this.#phase.type === 'backingOff' && this.#waiters.length > 0) this.#retry()
     return taken
   }
 
@@ -227,6 +228,8 @@ export class SnapshotTaker<Result> {
 
   #refer({ index, before }: SnapshotPoint, durable: DurableState): void {
     if (before === null || before.index <= this.#snapshotIndex || !this.#hasConfigurationAt(before.index)) return
+    // Such a machine stores only the indexes of commands. Wait for one, or the machine could restart below its reference.
+    if (this.#machine instanceof DiskMachine && durable.appliedIndex < index) return
     const phase: Phase = { type: 'flushing' }
     this.#phase = phase
     this.#log.appliedBytes = 0

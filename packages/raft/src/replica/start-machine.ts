@@ -2,8 +2,11 @@ import { LostLogError } from '../core/lost-log.js'
 import { type BalsaError, invariant } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { StateMachine } from '../ports/state-machine.js'
-import { asIndex } from '../base/types.js'
+import { asIndex, EntryType } from '../base/types.js'
 import { type LogPosition, restoreMachine, START } from './apply-loop.js'
+import { DiskMachine } from './disk-machine.js'
+
+const READ_BYTES = 64 * 1024
 
 /**
  * Prepares the state machine at start, and returns its last applied entry. An in-memory state is restored from the latest snapshot. A
@@ -14,8 +17,10 @@ import { type LogPosition, restoreMachine, START } from './apply-loop.js'
  */
 export async function startMachine(machine: StateMachine, storage: Storage): Promise<LogPosition> {
   const { snapshot, lastIndex } = storage.recovered
-  const held = machine.durable?.appliedIndex ?? 0
+  const stored = machine.durable?.appliedIndex ?? 0
   const below = snapshot ?? START
+  // A DiskMachine stores only the indexes of commands, and a snapshot often ends with a membership change or a new leader's entry.
+  const held = machine instanceof DiskMachine && (await lacksNoCommand(storage, stored, below.index)) ? below.index : stored
   if (held > lastIndex) throw aheadOfLog(held, lastIndex)
   // Report the log's end first: a restore ends with a flush, which waits for that report.
   machine.durable?.logDurable(lastIndex)
@@ -28,6 +33,13 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
   const [entry] = await storage.readEntries(index, index, 1)
   invariant(entry !== undefined, 'the entries that the state has applied after the snapshot are in the log', { index })
   return { index, term: entry.term, timeMs: entry.timeMs }
+}
+
+/** Whether a state at `stored` is behind `index` only by entries that the log shows to hold no command. */
+async function lacksNoCommand(storage: Storage, stored: number, index: number): Promise<boolean> {
+  if (stored >= index) return false
+  const entries = await storage.readEntries(asIndex(stored + 1), asIndex(index), READ_BYTES)
+  return entries.length === index - stored && entries.every(({ type }) => type === EntryType.noop || type === EntryType.configuration)
 }
 
 function aheadOfLog(held: number, lastIndex: number): BalsaError {
