@@ -98,10 +98,15 @@ export type { TlsOptions } from '@balsa/host'
 export {
   type AppliedCommand,
   BalsaError,
+  type DiskState,
+  type DiskStateMachine,
+  type DurableState,
   type ErrorCode,
   type ErrorFamily,
+  type LogIndex,
   type MemberId,
   type MembershipChange,
+  type ProposeOptions,
   type ReplicaEvent,
   type ReplicaStatus,
   type StateMachine,
@@ -109,7 +114,7 @@ export {
 export { Member, type MemberOptions } from '@balsa/server'
 export { type TestStore, testStore, type TestStoreOptions } from './test-store/test-store.js'
 export { connect, type ConnectOptions, type SecretConnectOptions } from './connect.js'
-export { type OpenReplicaOptions, Replica } from './node-replica.js'
+export { type NodeReplicaOptions, type OpenReplicaOptions, Replica } from './node-replica.js'
 export type { ManagedStore } from './embedded/managed-store.js'
 export type { BackupInfo, ManagementOptions, StoreStatus } from './embedded/management-types.js'
 export { openStore, type MemberOrClientOptions, type OpenStoreOptions } from './open-store.js'

@@ -8,11 +8,12 @@ import {
   type StateMachine,
 } from '@balsa/raft'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
-import { CLUSTER_OPTIONS, type ClusterOptions, configError, readClusterOptions } from './cluster-options.js'
+import { CLUSTER_OPTIONS, type ClusterOptions, readClusterOptions } from './cluster-options.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from './replica/operating-options.js'
+import { checkInstance, type MachineFactory, openMachine } from './replica/user-machine.js'
 import { valueCodec } from './replicate/values.js'
 
-/** Options of `Replica.open`. */
+/** Options of `Replica.open` with a state machine that exists already. {@link NodeReplicaOptions} also takes a function. */
 export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOptions, OperatingOptions {
   /** The state machine to replicate. */
   readonly stateMachine: StateMachine<Result, Query, Answer>
@@ -29,9 +30,14 @@ export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOption
   readonly maxClusterVersion?: number
 }
 
-interface WithFactory<Result, Query, Answer> extends Omit<OpenReplicaOptions<Result, Query, Answer>, 'stateMachine'> {
-  /** The state machine to replicate, or a function that returns a new one. Only with a function can the member repair corrupt storage. */
-  readonly stateMachine: StateMachine<Result, Query, Answer> | (() => StateMachine<Result, Query, Answer>)
+/** Options of `Replica.open`. */
+export interface NodeReplicaOptions<Result = unknown, Query = unknown, Answer = unknown>
+  extends Omit<OpenReplicaOptions<Result, Query, Answer>, 'stateMachine'> {
+  /**
+   * The state machine, or a function that creates one and may be async. The function is called only while `dataDir` is locked, so state on
+   * disk needs it. With state in memory, it lets the member repair corrupt storage.
+   */
+  readonly stateMachine: StateMachine<Result, Query, Answer> | MachineFactory<Result, Query, Answer>
 }
 
 const MEMBERSHIP_DEADLINE_MS = 10_000
@@ -49,15 +55,8 @@ const OPTIONS: OptionKinds<OpenReplicaOptions<unknown, unknown, unknown>> = {
 /** One member of a replicated state machine. Create one with `Replica.open`. */
 export type Replica<Result = unknown, Query = unknown, Answer = unknown> = RaftReplica<Result, Query, Answer>
 
-/** Checks at run time that the state machine has its required methods. */
-function requireGiven(stateMachine: Partial<StateMachine> | undefined): void {
-  const methods = ['apply', 'query', 'snapshot', 'restore'] as const
-  const missing = methods.filter((method) => typeof stateMachine?.[method] !== 'function')
-  if (missing.length > 0) throw configError(`stateMachine has no ${missing.join(', ')}`)
-}
-
-/** Recognizes the store's own state machine by its shape, because it may come from another copy of the package. */
-const isStoreMachine = (machine: object): boolean => ['guard', 'clusterVersion', 'maxClusterVersion'].every((name) => name in machine)
+const OPENED_EARLY =
+  'a durable state machine that has read its files before the wait for dataDir applies writes twice: pass stateMachine as a function'
 
 /** Opens replicas on Node.js, with files for storage and TCP between members. */
 export const Replica = {
@@ -73,39 +72,31 @@ export const Replica = {
    * @throws CONFIG, DATA_DIRECTORY, LOCKED, IDENTITY_MISMATCH, CORRUPT, MISSING_SEGMENT, DISK_FULL, IO_ERROR, STATE_MACHINE_FAILED.
    * On an empty directory also DISK_REPLACED, REMOVED, DEADLINE or ABORTED.
    */
-  async open<Result, Query, Answer>(options: WithFactory<Result, Query, Answer>): Promise<Replica<Result, Query, Answer> & OperatingCalls> {
+  async open<Result, Query, Answer>(
+    options: NodeReplicaOptions<Result, Query, Answer>,
+  ): Promise<Replica<Result, Query, Answer> & OperatingCalls> {
     const call = 'Replica.open'
     checkOptions(call, options, OPTIONS, 'CONFIG')
     const cluster = readClusterOptions(options)
     const { stateMachine, exactlyOnce = false, busyPolling = true, forwarding, core = {}, snapshots = {}, limits = {} } = options
-    const create = typeof stateMachine === 'function' ? bindContext(stateMachine) : () => stateMachine
-    const first = create()
-    requireGiven(first)
+    if (typeof stateMachine !== 'function') checkInstance(stateMachine)
     checkOperatingOptions(call, options)
-    const unused = [first]
-    // A state machine with files of its own is never created twice. Its member reopens only to join, before it has applied anything.
-    const keepsFiles = (first.durable ?? null) !== null
+    const machine = bindContext(stateMachine)
+    const settings = {
+      exactlyOnce: exactlyOnce === true ? valueCodec<Result>() : exactlyOnce,
+      ...(forwarding === undefined ? {} : { forwarding }),
+      ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),
+      busyPolling,
+      core,
+      snapshots,
+      limits,
+    }
     const { openNodeMember } = await import('./replica/node-member.js')
-    const bound = { ...options, ...boundLogger(options) }
+    const member = { ...options, ...boundLogger(options), call, cluster, deadlineMs: MEMBERSHIP_DEADLINE_MS } as const
     const { replica } = await outsideContext(() =>
-      openNodeMember<Result, Query, Answer>({
-        ...bound,
-        call,
-        cluster,
-        kind: isStoreMachine(first) ? 'store' : 'replica',
-        // Allow repairs only if the state machine keeps no files of its own. A repair would have to discard them, but cannot know them.
-        reopens: typeof stateMachine === 'function' && !keepsFiles,
-        deadlineMs: MEMBERSHIP_DEADLINE_MS,
-        settings: () => ({
-          stateMachine: keepsFiles ? first : (unused.pop() ?? create()),
-          exactlyOnce: exactlyOnce === true ? valueCodec() : exactlyOnce,
-          ...(forwarding === undefined ? {} : { forwarding }),
-          ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),
-          busyPolling,
-          core,
-          snapshots,
-          limits,
-        }),
+      openNodeMember(member, (warn) => {
+        if (typeof machine !== 'function' && machine.durable && options.waitForDataDirMs) warn(OPENED_EARLY)
+        return openMachine(machine, settings)
       }),
     )
     return guardMethods(replica, { query: { staysInContext: true } }) as Replica<Result, Query, Answer> & OperatingCalls

@@ -6,6 +6,7 @@ import {
   type Configuration,
   DEFAULT_ELECTION_TIMEOUT_MS,
   findIdentity,
+  messageOf,
   type RepairEvent,
   type StoredIdentity,
 } from '@balsa/raft'
@@ -30,33 +31,54 @@ import type { OperatingOptions } from './operating-options.js'
 import { ReplicaFront } from './replica-front.js'
 import { SupervisedReplica } from './supervised-replica.js'
 
-export interface NodeMemberOptions<Result, Query, Answer> extends OperatingOptions {
-  readonly call: 'replicate' | 'Replica.open'
+/** Supplies a member's state machines. */
+export interface MachineSource<Result, Query, Answer> {
   readonly kind: StateKind
-  /** Null for a single node. */
-  readonly cluster: Cluster | null
   /** Whether the member can be reopened for a repair, which requires that `settings` returns a new state machine each time. */
   readonly reopens: boolean
+  settings(): ReplicaSettings<Result, Query, Answer> | Promise<ReplicaSettings<Result, Query, Answer>>
+  /** Closes the state machine's files, before the directory is unlocked. */
+  close?(): unknown
+}
+
+interface NodeMemberOptions extends OperatingOptions {
+  readonly call: 'replicate' | 'Replica.open'
+  /** Null for a single node. */
+  readonly cluster: Cluster | null
   /** The default time limit of membership calls. */
   readonly deadlineMs: number
-  settings(): ReplicaSettings<Result, Query, Answer>
   /** Called if the member's start finds a cause that keeps it from every peer. */
   readonly onObstacle?: (obstacle: Obstacle) => void
 }
 
-type AnyOptions = Omit<NodeMemberOptions<unknown, unknown, unknown>, 'settings'>
+type AnyOptions = NodeMemberOptions & Pick<MachineSource<unknown, unknown, unknown>, 'kind' | 'reopens'>
 
 /** How long to wait for peers that start at the same time. After that, `replicate` and `Replica.open` resolve without a majority. */
 const ALONE_AFTER_MS = 1000
 
-export async function openNodeMember<Result, Query, Answer>(options: NodeMemberOptions<Result, Query, Answer>): Promise<SupervisedReplica> {
+/** Calls `openSource` only once the directory is locked. Until then, an earlier process may still change the state machine's files. */
+export async function openNodeMember<Result, Query, Answer>(
+  options: NodeMemberOptions,
+  openSource: (warn: (text: string) => void) => Promise<MachineSource<Result, Query, Answer>>,
+): Promise<SupervisedReplica> {
   const { call, dataDir, logger } = options
   const warn = (text: string): void =>
     logger === undefined ? process.emitWarning(`${call}: ${dataDir}: ${text}`, 'BalsaWarning') : logger.warn({}, text)
+  let source: MachineSource<Result, Query, Answer> | undefined
+  const beforeUnlock = async (): Promise<void> => {
+    try {
+      await source?.close?.()
+    } catch (error) {
+      // Nothing is lost: the log has all that the state machine has not flushed.
+      warn(`the state machine failed in close: ${messageOf(error)}`)
+    }
+  }
   const { member } = await withCredentials(options, { logger, warn }, (cluster) =>
-    openMember({ ...options, warn, access: cluster && accessOf(cluster) }, async (ports) =>
-      planMember({ ...options, cluster }, ports, await placeOf({ ...options, cluster }, ports, warn), warn),
-    ),
+    openMember({ ...options, warn, beforeUnlock, access: cluster && accessOf(cluster) }, async (ports) => {
+      source = await openSource(warn)
+      const all = { ...options, ...source, cluster, beforeUnlock }
+      return planMember(all, ports, await placeOf(all, ports, warn), warn)
+    }),
   )
   return member
 }
@@ -76,12 +98,12 @@ async function placeOf(options: AnyOptions, ports: NodePorts, warn: (text: strin
 }
 
 async function planMember<Result, Query, Answer>(
-  options: NodeMemberOptions<Result, Query, Answer>,
+  options: NodeMemberOptions & MachineSource<Result, Query, Answer> & { readonly beforeUnlock: () => Promise<void> },
   given: NodePorts,
   place: Place,
   warn: (text: string) => void,
 ): Promise<MemberPlan<ReplicaFront, ReplicaFront, { readonly member: SupervisedReplica; readonly stopped: Promise<unknown> }>> {
-  const { kind, cluster, reopens, signal, deadlineMs } = options
+  const { kind, cluster, reopens, signal, deadlineMs, beforeUnlock } = options
   const names = new MemberNames(place.members)
   const logger = names.inLog(options.logger ?? errorsAsWarnings(warn))
   const { clusterId, memberId } = place
@@ -106,7 +128,7 @@ async function planMember<Result, Query, Answer>(
     repair: options.logger === undefined ? { onEvent: (event) => warnOfRepair(event, warn) } : {},
     checkDirectory: (configuration, stored) => requireToken(ports.directory, token, configuration, stored),
     open: async (context) => {
-      const settings = options.settings()
+      const settings = await options.settings()
       maxPendingProposals = settings.limits?.maxPendingProposals ?? maxPendingProposals
       const core = { absenceMs: ABSENCE_MS, ...settings.core }
       const { replica } = await context.startReplica(
@@ -124,8 +146,8 @@ async function planMember<Result, Query, Answer>(
     },
     onStarted: (lifecycle, lock) => {
       const mayReopen = reopens || place.discovery?.findAgain !== undefined
-      const isClustered = cluster !== null
-      member = new SupervisedReplica({ lifecycle, lock, metrics, reopens: mayReopen, deadlineMs, isClustered, maxPendingProposals })
+      const calls = { deadlineMs, isClustered: cluster !== null, maxPendingProposals }
+      member = new SupervisedReplica({ ...calls, lifecycle, lock, beforeUnlock, metrics, reopens: mayReopen })
       return { member, stopped: lifecycle.stopped }
     },
   }

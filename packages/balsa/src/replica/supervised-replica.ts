@@ -20,6 +20,7 @@ import type { ReplicaFront } from './replica-front.js'
 interface Parts {
   readonly lifecycle: Lifecycle<ReplicaFront, ReplicaFront>
   readonly lock: DataDirectory
+  readonly beforeUnlock: () => Promise<void>
   readonly metrics: ReplicaMetrics
   readonly reopens: boolean
   readonly deadlineMs: number
@@ -49,6 +50,7 @@ export class SupervisedReplica {
     this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
     const closed = lifecycle.stopped.then(async (error) => {
       this.#fatal = error
+      await parts.beforeUnlock()
       // Ignore a failure to unlock: `closed` must never reject, and the next startup removes a stale lock.
       await lock.close().catch(() => undefined)
       return error

@@ -164,16 +164,11 @@ async function open<State extends object, Defined extends Commands<State>>(
     onMistake: ({ message, hint, stack }) => logger.error({ hint, stack }, message),
   })
   let obstacle: InstancePorts['obstacle']
-  const member = await openNodeMember({
-    ...options,
-    call: 'replicate',
-    kind: 'replicate',
-    cluster,
-    reopens: true,
-    onObstacle: (found) => (obstacle = found),
-    deadlineMs: timeoutMs,
-    settings: () => ({ core, limits, snapshots, maxClusterVersion, busyPolling: false, stateMachine: assembly.newMachine() }),
-  })
+  const settings = () => ({ core, limits, snapshots, maxClusterVersion, busyPolling: false, stateMachine: assembly.newMachine() })
+  const member = await openNodeMember(
+    { ...options, call: 'replicate', cluster, onObstacle: (found) => (obstacle = found), deadlineMs: timeoutMs },
+    async () => ({ kind: 'replicate', reopens: true, settings }),
+  )
   const { replica } = member
   isStopping = () => replica.status().state !== 'running'
   const instance = assembly.start(replica as Replica as InstanceReplica, {

@@ -38,6 +38,8 @@ interface Premises extends DirectoryWait {
   /** How long to wait for a listener's name to resolve to this machine. Default 30,000. */
   readonly openTimeoutMs?: number | undefined
   readonly warn: (message: string) => void
+  /** Runs if the start fails, while the directory is still locked. It must not reject. */
+  readonly beforeUnlock?: () => Promise<void>
   /** Wraps each attempt to lock the directory. */
   readonly whileLocking?: (attempt: () => Promise<LockedDirectory>) => Promise<LockedDirectory>
 }
@@ -74,6 +76,7 @@ export async function openMember<Parts, Front extends MemberFront, Result>(
     await lifecycle.start()
     return options.onStarted(lifecycle, lock)
   } catch (error) {
+    await premises.beforeUnlock?.()
     await lock.close()
     throw error
   }
