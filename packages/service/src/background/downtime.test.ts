@@ -68,6 +68,35 @@ describe('downtime', () => {
     await cluster.lead(cluster.withRole('follower'))
     expect(await remainingMs('k')).toBeGreaterThan(55_000)
   })
+
+  it.each([
+    ['first', [0, 1, 2]],
+    ['last', [1, 2, 0]],
+    ['never', [1, 2]],
+  ])("keeps live keys at the election after the clocks were corrected, the leader's %s", async (_, order) => {
+    const { cluster, client, remainingMs } = await start([7, 7, 7])
+    cluster.wallErrorsMs.fill(-30 * 86_400_000)
+    await cluster.lead(cluster.withRole('follower'))
+    const leader = cluster.members.indexOf(cluster.withRole('leader'))
+    for (const distance of order) {
+      await cluster.clock.advanceAsync(3000)
+      cluster.wallErrorsMs[(leader + distance) % 3] = 0
+    }
+    await cluster.clock.advanceAsync(2000)
+    await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
+    await cluster.lead(cluster.withRole('follower'))
+    expect(await remainingMs('k')).toBeGreaterThan(55_000)
+  })
+
+  it.each([0, YEAR_MS])("logs nothing while no clock jumps, with a leader's clock that is wrong by %d ms", async (errorMs) => {
+    const { cluster } = await start([7, 7, 7])
+    const leader = cluster.withRole('leader')
+    cluster.wallErrorsMs.splice(0, 3, ...cluster.members.map((member, at) => (member === leader ? errorMs : 2000 * at)))
+    await cluster.clock.advanceAsync(5000)
+    const before = leader.machine.appliedIndex
+    await cluster.clock.advanceAsync(20_000)
+    expect(leader.machine.appliedIndex).toBe(before)
+  })
 })
 
 describe('expiring keys and locks', () => {

@@ -1,6 +1,7 @@
 /**
- * Counts cluster downtime toward the TTLs of expiring keys. Each leader logs the wall time once a majority of the voters agrees on it, and
- * again if its clock jumps. The state machine derives the downtime from those entries (kv/mvcc/key-clock.ts).
+ * Counts cluster downtime toward the TTLs of expiring keys. Each leader logs the wall time once a majority of the voters agrees on it. It
+ * keeps asking them, and logs the time again when the majority's clocks jump, or the next leader would take that jump for an outage. The
+ * state machine derives the downtime from those entries (kv/mvcc/key-clock.ts).
  *
  * The peer call "clock" has an empty request, and the response is a varint of Unix ms.
  */
@@ -24,7 +25,7 @@ export class DowntimeCounter {
   #timer: Timer | null = null
   #isStopped = false
   #isBusy = false
-  /** Wall time minus monotonic time when this member last logged the time. */
+  /** The wall time that this member last logged, minus its monotonic time then. */
   #loggedOffsetMs = Infinity
   #warnedTerm = 0
   /** The latest term in which requests no longer wait for downtime to be counted. */
@@ -116,7 +117,7 @@ export class DowntimeCounter {
     const { role, term } = replica
     if (role !== 'leader') return
     const hasDrifted = this.isCounted && Math.abs(this.#ownOffsetMs() - this.#loggedOffsetMs) > MAX_DRIFT_MS
-    if (hasDrifted || this.#isPending()) {
+    if (hasDrifted || this.#isPending() || (this.isCounted && delayMs === CHECK_MS)) {
       this.#isBusy = true
       // Ignore a failure: the next check tries again.
       await this.#logTime(term).catch(() => undefined)
@@ -130,13 +131,16 @@ export class DowntimeCounter {
     const offsetMs = await this.#agreedOffsetMs(ownMs)
     if (offsetMs === null || this.#isStopped) return
     if (offsetMs !== ownMs) this.#warn(ownMs - offsetMs, "this member's wall clock differs from the majority's and is ignored")
+    // Another peer's clock may stand for the majority each time, so a difference within their skew is no jump.
+    const toleranceMs = offsetMs === ownMs ? MAX_DRIFT_MS : MAX_CLOCK_SKEW_MS
+    if (this.isCounted && Math.abs(offsetMs - this.#loggedOffsetMs) <= toleranceMs) return
     const command = encodeCommand({ type: 'clock', term, wallMs: this.#wallMs(offsetMs) })
     const { clock, replica } = this.#settings
     const readAtMs = clock.now()
     this.#loggedOffsetMs = Infinity
     await replica.propose(command, { forward: false })
     // If the proposal was slow, leave the offset unset so that the time is logged again. Otherwise the delay would count as downtime.
-    if (clock.now() - readAtMs <= MAX_DRIFT_MS) this.#loggedOffsetMs = ownMs
+    if (clock.now() - readAtMs <= MAX_DRIFT_MS) this.#loggedOffsetMs = offsetMs
   }
 
   /** Returns a wall-clock offset that a majority of the voters agrees with, preferably this member's own. Null if there is none. */
@@ -148,7 +152,8 @@ export class DowntimeCounter {
     const isAgreed = (offsetMs: number): boolean => isMajority(offsets.filter((other) => Math.abs(other - offsetMs) <= MAX_CLOCK_SKEW_MS))
     return new Promise((resolve) => {
       const ask = async (id: MemberId): Promise<void> => {
-        offsets.push(id === replica.id ? ownMs : await this.#offsetOf(id))
+        const offsetMs = id === replica.id ? ownMs : await this.#offsetOf(id)
+        if (offsetMs !== null) offsets.push(offsetMs)
         const agreed = [ownMs, ...offsets].find(isAgreed)
         if (agreed !== undefined) resolve(agreed)
       }
@@ -163,9 +168,12 @@ export class DowntimeCounter {
     })
   }
 
-  async #offsetOf(id: MemberId): Promise<number> {
+  /** Null if this process was paused meanwhile, which would make the peer's clock seem behind. */
+  async #offsetOf(id: MemberId): Promise<number | null> {
     const { replica, clock } = this.#settings
+    const sentAtMs = clock.now()
     const response = await replica.callPeer(id, METHOD, new Uint8Array(0), { timeoutMs: TIMEOUT_MS })
+    if (clock.now() - sentAtMs > TIMEOUT_MS) return null
     return new ByteReader(response, 'clock response').varint('wallMs') - clock.now()
   }
 
