@@ -46,8 +46,13 @@ class NodeSession implements Http2Session {
     const plain = url.protocol === 'http:'
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
     const port = Number(url.port || 80)
-    const createConnection = () =>
-      tls.connect?.({ host, port, name: host }, () => undefined) ?? connectTcp({ host, port, noDelay: true, lookup })
+    const createConnection = () => {
+      const socket = tls.connect?.({ host, port, name: host }, () => undefined) ?? connectTcp({ host, port, noDelay: true, lookup })
+      // `connect` refuses a member by destroying the socket in this event. The process would abort if the session then took its handle.
+      return socket.once('secureConnect', () => {
+        if (socket.destroyed) this.#session.destroy(socket.errored ?? undefined)
+      })
+    }
     this.#session = connectHttp2(url, {
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
       maxSessionMemory: SESSION_MEMORY_MIB,
