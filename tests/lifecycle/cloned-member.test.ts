@@ -52,3 +52,12 @@ it('gives the member its place back from a copy that has stood in for it', async
   await expect.poll(site.log, LONG_TIMEOUT).toContain('so it runs on a copy')
   expect(site.log()).toMatch(TWO_PROCESSES)
 })
+
+it('warns while a copy stands in for a member, and of no other member', async () => {
+  const { site, m2, m3, startCopy } = await cloned('balsad')
+  await m3.close()
+  await startCopy('production')
+  expect(await m2.add()).toBe(4)
+  const reported = () => [...new Set(site.log().match(/(?<=connected as the member at )[^,]+/g))]
+  await expect.poll(reported, LONG_TIMEOUT).toEqual([site.members.m1])
+})

@@ -55,6 +55,14 @@ function logDuplicate({ logger }: NetworkPlan, peer: MemberId, remotes: readonly
   logger.error({ peer: formatId(peer), hint }, `two processes connect as the same member, from ${remotes.join(' and from ')}`)
 }
 
+function logUnverified({ logger }: NetworkPlan, peer: MemberId, members: readonly Member[]): void {
+  const address = members.find(({ id }) => id === peer)?.address
+  if (address === undefined) return
+  const hint =
+    "Check DNS and firewalls. If that process runs on a copy of the member's directory, stop it: writes that it acknowledges can be lost."
+  logger.error({ peer: formatId(peer), hint }, `a process is connected as the member at ${address}, but does not respond there`)
+}
+
 /** Dials no former address, and stays silent while a new cluster waits for all its members. */
 export class MemberTransport extends TcpTransport {
   readonly #plan: NetworkPlan
@@ -87,6 +95,7 @@ export class MemberTransport extends TcpTransport {
       processId,
       probe: (address) => probePeer(port.getMembers(address, PROBE_TIMEOUT_MS)),
       onDuplicate: (peer, remotes) => logDuplicate(plan, peer, remotes),
+      onUnverified: (peer) => logUnverified(plan, peer, this.#logged[0]),
       memory: peers,
       listen,
       sockets: port.socketsFor(listen),

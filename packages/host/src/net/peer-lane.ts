@@ -1,7 +1,15 @@
 import type { Socket } from 'node:net'
-import type { Lane, MemberId } from '@balsa/raft'
+import type { Lane, MemberId, Timer } from '@balsa/raft'
 import type { PeerContext } from './peer-context.js'
 import { type LinkHandlers, PeerLink } from './peer-link.js'
+
+/** How long a requested connection may be in use before that is reported. The lane's own dial may only have been slower. */
+const REPORT_AFTER_MS = 3000
+
+interface LaneHandlers extends LinkHandlers {
+  /** The peer keeps a connection open, but does not respond at its address. Called once for each such connection of the control lane. */
+  onUnverified(): void
+}
 
 /**
  * Chooses the link that carries one lane's messages to a peer. A connection that the peer has opened on request may come from a copy of
@@ -11,13 +19,14 @@ export class PeerLane {
   readonly #context: PeerContext
   readonly #peer: MemberId
   readonly #lane: Lane
-  readonly #handlers: LinkHandlers
+  readonly #handlers: LaneHandlers
   #addresses: readonly string[]
   #dialing: PeerLink
   /** The link whose connection the peer has opened, while that is open. */
   #requested: PeerLink | null = null
+  #reportTimer: Timer | null = null
 
-  constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, handlers: LinkHandlers) {
+  constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, handlers: LaneHandlers) {
     this.#context = context
     this.#peer = peer
     this.#addresses = addresses
@@ -68,6 +77,7 @@ export class PeerLane {
   #onOpen(link: PeerLink): void {
     if (!link.isDialed) {
       this.#requested = link
+      if (this.#lane === 'control') this.#reportTimer = this.#context.clock.setTimer(REPORT_AFTER_MS, () => this.#handlers.onUnverified())
       this.#dialing = this.#createLink()
     }
     // Report the new connection first, so that the peer does not count as down in between.
@@ -78,6 +88,7 @@ export class PeerLane {
   #onEnd(link: PeerLink): void {
     if (link === this.#requested) {
       this.#requested = null
+      this.#reportTimer?.cancel()
       link.close()
       this.#dialing.wake()
     }

@@ -74,6 +74,8 @@ export interface TcpTransportOptions extends ClaimCheckOptions {
   readonly beforeListen?: () => Promise<void>
   /** Called when a member of another cluster is refused. Must not throw. */
   readonly onForeignHello?: (caller: Identity) => void
+  /** Called when a peer has been connected for some seconds without responding at its address. Must not throw. */
+  readonly onUnverified?: (peer: MemberId) => void
   /** Takes over the connection of a client that has the shared secret. Default: clients are not accepted. Must not throw. */
   readonly onClient?: (socket: Socket) => void
   /** For logs and metrics. Must not throw. */
@@ -120,6 +122,7 @@ export class TcpTransport implements Transport {
   readonly #accepted = new Set<PeerAcceptor>()
   readonly #sockets = new Set<Socket>()
   readonly #connections: OpenConnections
+  readonly #onUnverified: TcpTransportOptions['onUnverified']
   readonly #reverseDialer: ReverseDialer
   readonly #claims: ClaimChecks
   /** The number of open connections per peer, in both directions. `onPeerState` fires when it reaches or leaves 0. */
@@ -135,6 +138,7 @@ export class TcpTransport implements Transport {
 
   constructor(options: TcpTransportOptions) {
     const { identity, clock, random, crc32, onEvent } = options
+    this.#onUnverified = options.onUnverified
     const { sockets = PLAIN_SOCKETS, alsoListen = [] } = options
     this.#listeners = [{ at: { host: '127.0.0.1', port: 0, ...options.listen }, sockets }, ...alsoListen]
     this.#beforeListen = options.beforeListen
@@ -329,6 +333,7 @@ export class TcpTransport implements Transport {
     const create = (lane: Lane) =>
       new PeerLane(this.#context, id, addresses, lane, {
         onUp: (up) => this.#count(id, up),
+        onUnverified: () => this.#onUnverified?.(id),
         requestDial: () => this.#requestDial(id, lane),
         onDialRequest: (target, hello) => this.#reverseDialer.dial(target, hello),
       })
