@@ -2,7 +2,7 @@
 export type { EngineFiles, EngineLimits } from '../context.js'
 export { Engine, type EngineOptions } from '../engine.js'
 export { quarantineFiles } from '../files/directory.js'
-export { listCheckpoints } from '../maintenance/checkpoints.js'
+export { firstIntact, listCheckpoints, sampleOf } from '../maintenance/checkpoints.js'
 export { EnginePatcher, writeName } from '../maintenance/patcher.js'
 export { findRewind, type Rewind, rewind } from '../maintenance/rewind.js'
 export type { Loss, Scanned } from '../maintenance/scan.js'

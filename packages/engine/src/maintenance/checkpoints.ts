@@ -29,14 +29,19 @@ export async function listCheckpoints(files: EngineFiles): Promise<Manifest[]> {
   return [...(current === null ? [] : [current]), ...found].sort(byAge).reverse()
 }
 
+const isPowerOfTwo = (number: number): boolean => (number & (number - 1)) === 0
+
+/** Returns the first checkpoints, later ones at growing distances, and the last. */
+export const sampleOf = (checkpoints: readonly Manifest[]): Manifest[] =>
+  checkpoints.filter((_, at) => isPowerOfTwo(at) || at === checkpoints.length - 1)
+
 /** Returns the first intact checkpoint among a sample of the list, or null. It tries only a sample, as each may read the whole state. */
 export async function firstIntact(files: EngineFiles, checkpoints: readonly Manifest[]): Promise<Manifest | null> {
   const sizes = await segmentSizes(new Context(files))
   const complete = checkpoints.filter(({ generation, segments }) =>
     segments.every(({ id, length }) => (sizes.get(segmentName(generation, id)) ?? 0) >= length),
   )
-  const isPowerOfTwo = (number: number): boolean => (number & (number - 1)) === 0
-  for (const manifest of complete.filter((_, at) => isPowerOfTwo(at) || at === complete.length - 1)) {
+  for (const manifest of sampleOf(complete)) {
     const stored = await StoredState.openAt(files, manifest)
     try {
       if ((await stored.verify().catch(nullIfUnreadable)) !== null) return manifest

@@ -11,7 +11,7 @@ export { hasRoomForThread, SMALL_CODE_RANGE_MB } from '../runtime/address-space.
 export { withoutPreloads } from '../runtime/worker-options.js'
 export { DiskBackend } from '../storage/disk-backend.js'
 export { rewindTables } from '../storage/rewind.js'
-export { dropDamagedHistory, withSalvage } from '../storage/salvage.js'
+export { dropDamagedHistory, withEarlierCheckpoints, withSalvage } from '../storage/salvage.js'
 export { quarantineTables } from '../storage/tables-directory.js'
 export { canonicalHost, sameAddress } from '../net/same-address.js'
 export { expiryNotice, watchExpiry } from '../tls/expiry.js'

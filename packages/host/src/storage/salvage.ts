@@ -1,5 +1,5 @@
 /** Recovers what is still readable from a stopped member's corrupt tables. The rules are in kv/salvage. */
-import { Engine, type EngineFiles, listCheckpoints, StoredState } from '@balsa/engine/internal'
+import { Engine, type EngineFiles, firstIntact, listCheckpoints, sampleOf, StoredState } from '@balsa/engine/internal'
 import { Salvage } from '@balsa/kv/internal'
 import { type FileSystem, isDamage } from '@balsa/raft'
 import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
@@ -9,6 +9,7 @@ import { planRewind } from './rewind.js'
 import { Slice } from './slice.js'
 import { thenClose } from './then-close.js'
 
+type Checkpoint = Parameters<typeof StoredState.openAt>[1]
 type Use<Result> = (salvage: Salvage) => Promise<Result>
 
 async function survey<Result>(tables: Parameters<typeof Salvage.survey>[0], use: Use<Result>): Promise<Result> {
@@ -31,28 +32,38 @@ async function withCurrent<Result>(files: EngineFiles, use: Use<Result>): Promis
   }
 }
 
+async function withCheckpoint<Result>(files: EngineFiles, checkpoint: Checkpoint, use: Use<Result>): Promise<Result> {
+  const tables = await StoredState.openAt(files, checkpoint)
+  return thenClose(survey(tables, use), tables)
+}
+
+/** Calls `use` with a sample of the checkpoints, newest first, and ends with the first intact one. */
+export async function withEarlierCheckpoints(dataDir: string, use: Use<void>): Promise<void> {
+  const files = tablesIn(dataDir)
+  const earlier = await listCheckpoints(files)
+  const intact = await firstIntact(files, earlier)
+  const candidates = intact === null ? earlier : earlier.slice(0, earlier.indexOf(intact) + 1)
+  for (const checkpoint of sampleOf(candidates)) await withCheckpoint(files, checkpoint, use).catch(nullIfDamaged)
+}
+
 /**
- * Calls `use` once, with the checkpoint that loses the least data: the current one if it is intact, else an intact one from which the log
- * can be replayed, else the newest. Returns null if there are no tables. @throws CORRUPT if no manifest is left.
+ * Calls `use` once, with a checkpoint that leads to the newest state: the current one if it is intact, else an intact one from which the
+ * log can be replayed, else the newest. Returns null if there are no tables. @throws CORRUPT if no manifest is left.
  */
 export async function withSalvage<Result>(dataDir: string, use: Use<Result>, fileSystem?: FileSystem): Promise<Result | null> {
   const files = tablesIn(dataDir, fileSystem)
   const findIntact = async () => (await planRewind(files, { ...files, directory: dataDir }))?.checkpoint
-  const withCheckpoint = async (checkpoint: Parameters<typeof StoredState.openAt>[1]): Promise<Result> => {
-    const tables = await StoredState.openAt(files, checkpoint)
-    return thenClose(survey(tables, use), tables)
-  }
   let isSurveyed = false
   try {
     return await withCurrent(files, async (salvage) => {
       isSurveyed = true
       const intact = salvage.losses.length === 0 ? undefined : await findIntact()
-      return intact === undefined ? use(salvage) : withCheckpoint(intact)
+      return intact === undefined ? use(salvage) : withCheckpoint(files, intact, use)
     })
   } catch (error) {
     const checkpoint = isSurveyed || !isDamage(error) ? undefined : ((await findIntact()) ?? (await listCheckpoints(files))[0])
     if (checkpoint === undefined) throw error
-    return withCheckpoint(checkpoint)
+    return withCheckpoint(files, checkpoint, use)
   }
 }
 

@@ -2,10 +2,11 @@
 import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
-import { DiskBackend, withSalvage } from '@balsa/host/internal'
+import { DiskBackend, withEarlierCheckpoints, withSalvage } from '@balsa/host/internal'
 import { type Backend, keyFromString, type KvStateMachine, type Table } from '@balsa/kv'
-import type { Salvage } from '@balsa/kv/internal'
+import { compareStates, type Salvage } from '@balsa/kv/internal'
 import { BalsaError, isDamage } from '@balsa/raft'
 import { commandsAfter } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server'
@@ -30,6 +31,14 @@ interface Saved {
   readonly compactedRevision: number
   readonly lostKeys: readonly Loss[]
   readonly warnings: readonly string[]
+  readonly earlierCheckpoint?: true
+}
+
+/** A checkpoint's readable data in scratch files, with the log applied to it. */
+interface Rebuilt {
+  readonly backend: Backend
+  readonly machine: KvStateMachine
+  readonly summary: Saved
 }
 
 const CONSEQUENCES: Partial<Record<Table, string>> = {
@@ -60,22 +69,69 @@ export async function salvage(path: string, flags: SalvageFlags, io: Io): Promis
 
 async function save(found: Salvage, directory: string, path: string): Promise<Saved> {
   const scratch = await mkdtemp(`${path}.tmp-`)
-  let backend: DiskBackend | undefined
   try {
-    backend = await DiskBackend.open({ fileSystem, directory: scratch })
+    const saved = await withRebuilt(found, directory, scratch, (newest) => saveBest(newest, directory, scratch))
+    await rename(join(scratch, 'backup'), path)
+    await syncName(path)
+    return saved
+  } finally {
+    await rm(scratch, { recursive: true })
+  }
+}
+
+/**
+ * Writes `scratch/backup` from the state that loses the fewest keys. That is often an earlier one in a copy of a running member, whose
+ * manifest can name data that was written after the other files were copied.
+ */
+async function saveBest(newest: Rebuilt, directory: string, scratch: string): Promise<Saved> {
+  const write = async ({ machine }: Rebuilt): Promise<void> => {
+    await createBackupFile(join(scratch, 'next'), () => machine.snapshot())
+    await rename(join(scratch, 'next'), join(scratch, 'backup'))
+  }
+  const { lostKeys, keys } = newest.summary
+  const unreadable = lostKeys.reduce((sum, loss) => sum + loss.keys, 0)
+  let best = { gain: 0, summary: newest.summary }
+  const consider = async (earlier: Rebuilt): Promise<void> => {
+    const { regained, outdated } = compareStates(newest.backend, lostKeys, earlier.backend)
+    if (regained - outdated <= best.gain) return
+    await write(earlier)
+    const { summary } = earlier
+    const affected = outdated + Math.max(0, unreadable - regained)
+    const warning =
+      `Any writes after revision ${summary.revision} are lost: ${affected} keys are known to be missing or outdated. ` +
+      `The newest checkpoint has ${keys} readable keys and ${unreadable} unreadable ones, so an earlier one was used.`
+    best = { gain: regained - outdated, summary: { ...summary, earlierCheckpoint: true, warnings: [warning, ...summary.warnings] } }
+  }
+  if (lostKeys.length > 0)
+    await withEarlierCheckpoints(directory, async (found) => {
+      // A checkpoint with the same losses regains nothing, and rebuilding it would copy the whole state.
+      if (!isDeepStrictEqual(lostKeysOf(found), lostKeys)) await withRebuilt(found, directory, scratch, consider)
+    })
+  if (best.gain === 0) await write(newest)
+  return best.summary
+}
+
+const lostKeysOf = ({ losses }: Salvage): Loss[] => losses.filter(({ table }) => table === 'current')
+
+async function withRebuilt<Result>(
+  found: Salvage,
+  directory: string,
+  scratch: string,
+  use: (state: Rebuilt) => Promise<Result>,
+): Promise<Result> {
+  const tables = await mkdtemp(join(scratch, 'tables-'))
+  const backend = await DiskBackend.open({ fileSystem, directory: tables })
+  try {
     const machine = await found.rebuild(backend)
     const warnings = [
       ...new Set(found.losses.flatMap(({ table }) => CONSEQUENCES[table] ?? [])),
       ...(await replay(found, directory, machine, backend)),
     ]
-    await createBackupFile(join(scratch, 'backup'), () => machine.snapshot())
-    await rename(join(scratch, 'backup'), path)
-    await syncName(path)
     const { revision, keys, compactedRevision } = machine.query({ type: 'stats' })
-    return { revision, keys, compactedRevision, lostKeys: found.losses.filter(({ table }) => table === 'current'), warnings }
+    return await use({ backend, machine, summary: { revision, keys, compactedRevision, lostKeys: lostKeysOf(found), warnings } })
   } finally {
-    await backend?.close({ flush: false })
-    await rm(scratch, { recursive: true })
+    await backend.close({ flush: false })
+    await rm(tables, { recursive: true })
   }
 }
 
@@ -111,10 +167,12 @@ function lossAsText({ from, to, keys }: Loss): string {
   return `lost: ${keys} ${keys === 1 ? 'key' : 'keys'} from ${from === '' ? 'the start' : quoted(from)} to ${to === null ? 'the end' : `before ${quoted(to)}`}`
 }
 
-function asText(path: string, { revision, keys, compactedRevision, lostKeys, warnings }: Saved): string {
+function asText(path: string, { revision, keys, compactedRevision, lostKeys, warnings, earlierCheckpoint }: Saved): string {
   const lines = [
     `saved ${escapeControl(path)}: revision ${revision}, ${keys} keys, history from revision ${Math.max(1, compactedRevision)}`,
-    ...(lostKeys.length === 0 ? ['Every key in the data files is intact.'] : lostKeys.map(lossAsText)),
+    ...(lostKeys.length === 0
+      ? [`Every key ${earlierCheckpoint === true ? 'of that revision' : 'in the data files'} is intact.`]
+      : lostKeys.map(lossAsText)),
     ...warnings.map((warning) => `Warning: ${escapeControl(warning)}`),
     'Next: restore it into a new directory with balsactl snapshot restore, --bump-revision and --mark-compacted.',
   ]
