@@ -122,6 +122,7 @@ async function planMember<Result, Query, Answer>(
     kind,
     reopens,
     signal,
+    openTimeoutMs: options.openTimeoutMs ?? DEFAULT_OPEN_TIMEOUT_MS,
     acceptsAnyName: memberId === cluster?.own.id,
     network: cluster && clusterNetwork(cluster, place, ports),
     minGuardedVersion: options.call === 'Replica.open' ? RULE_VERSIONS.replicaRollbackDetection : undefined,
@@ -154,7 +155,7 @@ async function planMember<Result, Query, Answer>(
 }
 
 function warnOfRepair(event: RepairEvent, warn: (text: string) => void): void {
-  if (event.type === 'waiting') warn(`the repair is waiting for ${event.for}`)
+  if (event.type === 'waiting' && event.obstacle === undefined) warn(`the repair is waiting for ${event.for}`)
   if (event.type === 'repaired') warn(`repaired by a ${event.method}`)
 }
 

@@ -16,6 +16,7 @@ import { type DirectoryWait, whenUnlocked } from '../fs/directory-wait.js'
 import { requireVolume } from '../fs/volume.js'
 import type { ListenAddress } from '../net/address.js'
 import { tryListening } from '../net/sockets.js'
+import { warnOfNestedData } from './nested-data.js'
 import { nodePorts } from './node-ports.js'
 import { OPENING_JSON, type PeerAccess, probesOn } from './peer-probes.js'
 
@@ -35,7 +36,7 @@ interface Premises extends DirectoryWait {
   /** Null for a single node without a peer port. */
   readonly access: PeerAccess | null
   readonly clientListeners?: readonly ListenAddress[]
-  /** How long to wait for a listener's name to resolve to this machine. Default 30,000. */
+  /** How long to wait for a listener's name to resolve to this machine. Default 30,000. It is also passed to the lifecycle. */
   readonly openTimeoutMs?: number | undefined
   readonly warn: (message: string) => void
   /** Runs if the start fails, while the directory is still locked. It must not reject. */
@@ -66,13 +67,14 @@ export async function openMember<Parts, Front extends MemberFront, Result>(
       for (const at of premises.clientListeners ?? []) await untilUsable(at, 'clients', premises)
     }
     const options = await plan(nodePorts(lock.path, lock.verify))
+    if (options.members.length > 0) await warnOfNestedData(lock.path, premises.warn)
     let newest: RunContext | undefined
     void lock.lost.then((error) => newest?.fail(error))
     const open = (context: RunContext): Promise<Parts> => {
       lock.verify()
       return options.open((newest = context))
     }
-    const lifecycle = new Lifecycle({ ...options, open }, options.health)
+    const lifecycle = new Lifecycle({ openTimeoutMs: premises.openTimeoutMs, ...options, open }, options.health)
     await lifecycle.start()
     return options.onStarted(lifecycle, lock)
   } catch (error) {

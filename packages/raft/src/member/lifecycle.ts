@@ -178,8 +178,9 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   async #open(damage: BalsaError | undefined, waits: boolean): Promise<void> {
     const options = this.#options
     const signal = this.#stop
+    const timeoutMs = this.#serving === null ? options.openTimeoutMs : undefined
     const once = () => this.#openOnce(waits)
-    const repaired = () => (options.reopens === false ? once() : this.#repair.open(once, { damage, signal }))
+    const repaired = () => (options.reopens === false ? once() : this.#repair.open(once, { damage, signal, timeoutMs }))
     signal.addEventListener('abort', this.health.stopWaiting)
     const { run, parts } = await (options.whileOpening?.(repaired) ?? repaired()).finally(() =>
       signal.removeEventListener('abort', this.health.stopWaiting),

@@ -160,6 +160,8 @@ export interface LifecycleOptions<Parts, Front extends MemberFront> extends Memb
   readonly hidesPartialState?: boolean
   /** Whether the first opening waits for disk space and file descriptors. Default false: a shortage makes it fail. */
   readonly waitsAtStart?: boolean | undefined
+  /** How long a repair during the first opening waits for a leader that cannot help. Default: until another member leads. */
+  readonly openTimeoutMs?: number | undefined
   /** Cancels the first opening. */
   readonly signal?: AbortSignalLike | undefined
 }

@@ -92,6 +92,8 @@ export class StorageHealth {
 
   record(event: RepairEvent): void {
     this.#activity = event.type === 'waiting' && event.for === 'space' ? 'space' : 'repair'
+    if (event.type === 'waiting' && event.obstacle !== undefined)
+      return this.#logger.error({}, `repair: waiting, because ${event.obstacle}`)
     if (event.type === 'waiting') return this.#logger.warn({ event: StorageEvent.repair }, WAITING[event.for])
     if (event.type === 'damaged') {
       const { code, message } = event.error

@@ -14,6 +14,7 @@
 import type { AbortSignalLike } from '../base/abort-listeners.js'
 import { LostLogError } from '../core/lost-log.js'
 import { BalsaError } from '../base/errors.js'
+import { formatId, type MemberId } from '../base/types.js'
 import type { DurableStorage } from '../log/durable-storage.js'
 import { findIdentity, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
@@ -42,8 +43,8 @@ export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'rewind' | 'compact' |
 
 export type RepairEvent =
   | { readonly type: 'damaged'; readonly error: BalsaError }
-  /** Repeated while the repair makes no progress. */
-  | { readonly type: 'waiting'; readonly for: 'peers' | 'space' }
+  /** Repeated while the repair makes no progress. `obstacle` has the cause and the remedy if the peers run but cannot help. */
+  | { readonly type: 'waiting'; readonly for: 'peers' | 'space'; readonly obstacle?: string }
   | { readonly type: 'repaired'; readonly method: RepairMethod }
 
 export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
@@ -66,6 +67,13 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   onEvent(event: RepairEvent): void
 }
 
+interface RepairOpenOptions {
+  readonly damage?: BalsaError | undefined
+  readonly signal?: AbortSignalLike | undefined
+  /** How long to wait for a leader that cannot read its own log. Default: until another member leads. */
+  readonly timeoutMs?: number | undefined
+}
+
 /** Tries one method that needs no peer. Resolves to true if it has repaired the damage. */
 type LocalRepair = () => Promise<boolean | undefined>
 
@@ -79,6 +87,7 @@ const KEEP_HINT = 'Keep the directory: it may hold writes that no backup has.'
 const SALVAGE_HINT = `${KEEP_HINT} Save what is intact with balsactl salvage, which lists what is lost.`
 const DISK_HINT = 'Check the disk and the memory. Copy the directory to a sound disk, and start from the copy.'
 const RECOVER_HINT = 'Keep every directory. Stop all members and run balsactl recover with one --data-dir for each of them.'
+const LEADER_HINT = 'Restart that leader, so that another member leads and it repairs its log.'
 const ROLLBACK_HINT = `${RECOVER_HINT} Add --accept-rollback if all of them were restored from volume snapshots.`
 
 const isReadError = (error: unknown): boolean => error instanceof BalsaError && (error.code === 'IO_ERROR' || isReadError(error.cause))
@@ -87,6 +96,7 @@ export class SelfRepair {
   readonly #options: SelfRepairOptions
   #recent: { readonly atMs: number; readonly method: RepairMethod }[] = []
   #signal: AbortSignalLike | undefined
+  #timeoutMs = Infinity
 
   constructor(options: SelfRepairOptions) {
     this.#options = options
@@ -96,13 +106,11 @@ export class SelfRepair {
    * Calls `open` until it succeeds, with a repair after each CORRUPT or MISSING_SEGMENT. `open` must close what it opened when it fails.
    * `damage` is the error that stopped the previous replica. Waits for peers for as long as they may help.
    *
-   * @throws The damage with advice if it cannot be repaired, ABORTED after `signal`, and any other error of `open`.
+   * @throws The damage with advice if it cannot be repaired, ABORTED after `signal`, DEADLINE after `timeoutMs`, and errors of `open`.
    */
-  async open<Opened>(
-    open: () => Promise<Opened>,
-    { damage, signal }: { readonly damage?: BalsaError | undefined; readonly signal?: AbortSignalLike | undefined } = {},
-  ): Promise<Opened> {
+  async open<Opened>(open: () => Promise<Opened>, { damage, signal, timeoutMs = Infinity }: RepairOpenOptions = {}): Promise<Opened> {
     this.#signal = signal
+    this.#timeoutMs = timeoutMs
     let mayReopen = true
     for (let found = damage; ; ) {
       // Try the `reopen` repair only once. It fixes only data written after the checkpoint, so corruption that remains is elsewhere.
@@ -300,11 +308,13 @@ export class SelfRepair {
     let next = first
     // Search for damaged values at most once, because that reads the whole state.
     let values: StateDamage | null | undefined
+    let obstructedRounds = 0
     for (let round = 1; !session.shouldGiveUp; round++) {
       const batch = next
       if (values === undefined && batch === null && session.isStuck) values = await files.statePatcher?.findDamage()
       session.round(values ? { ...NO_ENTRIES, values: values.request } : batch?.request)
-      await this.#pause(round, 'peers')
+      const leader = session.leaderWithoutBase
+      await (leader === null ? this.#pause(round, 'peers') : this.#pauseForLeader(obstructedRounds++, leader))
       if (log !== null && (await this.#fetch(files, session, log))) return 'fetch'
       if (await values?.patch(session.values)) return 'patch'
       const point = session.resetPoint
@@ -332,8 +342,17 @@ export class SelfRepair {
     }
   }
 
-  async #pause(round: number, reason: 'peers' | 'space' | 'the disk'): Promise<void> {
-    if (reason !== 'the disk' && round % REMINDER_ROUNDS === 0) this.#options.onEvent({ type: 'waiting', for: reason })
+  #pauseForLeader(round: number, leader: MemberId): Promise<void> {
+    const cause = `the leader, member ${formatId(leader)}, cannot read the membership at the start of its own log`
+    if (round * ROUND_MS >= this.#timeoutMs) {
+      const message = `the repair of ${this.#options.directory} timed out after ${this.#timeoutMs} ms: ${cause}`
+      throw new BalsaError('DEADLINE', message, { hint: LEADER_HINT })
+    }
+    return this.#pause(round, 'peers', { obstacle: `${cause}. ${LEADER_HINT}` })
+  }
+
+  async #pause(round: number, reason: 'peers' | 'space' | 'the disk', details: { readonly obstacle?: string } = {}): Promise<void> {
+    if (reason !== 'the disk' && round % REMINDER_ROUNDS === 0) this.#options.onEvent({ type: 'waiting', for: reason, ...details })
     await new Promise<void>((resolve) => this.#options.clock.setTimer(ROUND_MS, resolve))
     if (this.#signal?.aborted === true)
       throw new BalsaError('ABORTED', `the repair of ${this.#options.directory} was aborted while it waited for ${reason}`)

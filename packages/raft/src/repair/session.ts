@@ -218,6 +218,12 @@ export class RepairSession {
     return [...this.#peers.values()].flatMap((answer) => answer?.base ?? [])
   }
 
+  /** The confirmed leader, if a reset waits only for its base configuration, and it has responded that it cannot read one. */
+  get leaderWithoutBase(): MemberId | null {
+    const leader = this.#fence.result?.leader
+    return leader !== undefined && this.#peers.get(leader)?.base === null && this.#base(leader) === null ? leader : null
+  }
+
   get resetPoint(): ResetPoint | null {
     const { result } = this.#fence
     const configuration = result && this.#base(result.leader)

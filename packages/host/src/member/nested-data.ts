@@ -1,0 +1,30 @@
+/** Notices a `dataDir` that has moved into or out of a subdirectory, as from `./data` to `./data/w0`, and so left its data behind. */
+import { readdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { findIdentity } from '@balsa/raft'
+import { nodePorts } from './node-ports.js'
+
+/** Warns if `directory` is new, and a directory above it or directly in it belongs to a member. */
+export async function warnOfNestedData(directory: string, warn: (message: string) => void): Promise<void> {
+  const { fileSystem, crc32 } = nodePorts(directory)
+  const hasIdentity = async (path: string): Promise<boolean> => (await findIdentity(fileSystem, path, crc32)) !== null
+  // The lifecycle reports an unreadable identity of this member. Other directories may belong to other users.
+  if (await hasIdentity(directory).catch(() => true)) return
+  for (const other of [...ancestorsOf(directory), ...(await subdirectoriesOf(directory))]) {
+    if (!(await hasIdentity(other).catch(() => false))) continue
+    return warn(
+      `this directory is new, and does not have the data in ${other}. To keep that data, stop and open that directory instead. ` +
+        'Several processes can open a single node with shared: true, and it can grow into a cluster. To move data, restore a backup.',
+    )
+  }
+}
+
+function ancestorsOf(path: string): string[] {
+  const parent = dirname(path)
+  return parent === path ? [] : [parent, ...ancestorsOf(parent)]
+}
+
+async function subdirectoriesOf(path: string): Promise<string[]> {
+  const entries = await readdir(path, { withFileTypes: true }).catch(() => [])
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(path, name))
+}
