@@ -1,10 +1,11 @@
 /** Each test keeps a session's write from reaching the store, and looks at what the client has received by then. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
-import { connect, type IncomingHttpHeaders } from 'node:http2'
+import { connect, type Http2ServerResponse, type IncomingHttpHeaders } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import cookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
 import express, { type Request, type Response } from 'express'
@@ -115,7 +116,7 @@ describe('Express', () => {
     expect(await Promise.all([receiving, closing])).toEqual(['sent', undefined])
   })
 
-  it('a held response that has not ended is destroyed at once', async () => {
+  it('a response of which nothing would have left is destroyed at once', async () => {
     const store = await openStore()
     const url = await expressSite(store, (request, response) => [request.session.destroy(ignore), response.write('a'), response.destroy()])
     const { release } = delayWrites(store)
@@ -128,6 +129,63 @@ describe('Express', () => {
     const url = await expressSite(store, (request, response) => [request.session.destroy(ignore), response.send('sent')])
     await store.close()
     expect(await (await fetch(`${url}/act`)).text()).toBe('sent')
+  })
+})
+
+describe('a connection that is ended during a hold', () => {
+  type Act = (request: Request, response: Response) => unknown
+
+  /** Runs `end` after `respond`, and only then lets the session's write reach the store. */
+  async function responseAfter(respond: Act, end: Act) {
+    const store = await openStore()
+    const { release } = delayWrites(store)
+    let closing: Promise<unknown> | undefined
+    const url = await expressSite(store, async (request, response) => {
+      closing = new Promise((resolve) => request.socket.once('close', resolve))
+      for (const step of [respond, end, ignore, release]) {
+        step(request, response)
+        await nextIteration()
+      }
+    })
+    const response = await fetch(`${url}/act`, { redirect: 'manual' })
+    expect((await store.range({ prefix: 'sessions/' })).count).toBe(1)
+    return { response, closing }
+  }
+
+  it.each<[string, Act]>([
+    ['an error', (request) => request.next?.(new Error('no mail template'))],
+    ['destroySoon()', (request) => request.socket.destroySoon()],
+    ['destroy(error)', (_, response) => response.destroy(new Error('late'))],
+    ['closeAllConnections()', (request) => (Reflect.get(request.socket, 'server') as Server).closeAllConnections()],
+  ])('still sends the redirect after %s', async (_, end) => {
+    const { response, closing } = await responseAfter((request, sent) => [logIn(request, 'bob'), sent.redirect('/thanks')], end)
+    expect([response.status, response.headers.get('location')]).toEqual([302, '/thanks'])
+    await closing
+  })
+
+  const LONG = 'x'.repeat(16_000_000)
+  const sendLong: Act = (request, response) => [logIn(request, 'bob'), response.send(LONG)]
+
+  it("sends a body that exceeds the system's buffers, with its last byte", async () => {
+    const now = vi.spyOn(performance, 'now')
+    onTestFinished(() => now.mockRestore())
+    // A long hold gives the bytes as long to leave, so the machine's speed does not matter.
+    const { response } = await responseAfter(sendLong, ({ socket }) => [socket.destroy(), now.mockReturnValue(performance.now() + 60_000)])
+    expect((await response.text()).length).toBe(LONG.length)
+  })
+
+  it('closes although the client does not read', async () => {
+    const { response, closing } = await responseAfter(sendLong, ({ socket }) => socket.destroy())
+    await closing
+    await expect(response.text()).rejects.toThrow('terminated')
+  })
+
+  it('does not complete a response that was aborted', async () => {
+    const { response } = await responseAfter(
+      (request, sent) => [logIn(request, 'bob').save(), sent.write('half')],
+      (request, sent) => [request.socket.destroy(), sent.end()],
+    )
+    await expect(response.text()).rejects.toThrow('terminated')
   })
 })
 
@@ -203,4 +261,22 @@ it.each<[string, (reply: FastifyReply) => unknown, string]>([
   expect(received).not.toHaveBeenCalled()
   release()
   expect(await acting).toEqual(['left=yes', body])
+})
+
+it.each<[string, (response: Http2ServerResponse) => unknown]>([
+  ['its stream is destroyed', (response) => response.destroy()],
+  ['its stream is closed', ({ stream }) => stream.close()],
+  ['its connection is destroyed', ({ stream }) => stream.session?.destroy()],
+])('a held response of HTTP/2 arrives although %s', async (_, end) => {
+  const store = await openStore()
+  const { release } = delayWrites(store)
+  const { url, send } = await fastifySite(store, false, true, async (request, reply) => {
+    void request.session.destroy()
+    void reply.send('bye')
+    await nextIteration()
+    end(reply.raw as unknown as Http2ServerResponse)
+    release()
+    return reply
+  })
+  expect(await (await send(`${url}/act`, { headers: { cookie: 'a=b' } })).text()).toBe('bye')
 })
