@@ -7,6 +7,7 @@ import { type BeforeClose, beforeCloseOf } from './before-close.js'
 import { Deadline } from './deadline.js'
 import type { WhenOpen } from './promised-store.js'
 import { timingOf } from './store-timing.js'
+import { WaitingCalls } from './waiting-calls.js'
 
 /** How long `store.close()` waits for an adapter: as long as it waits for its own calls. */
 const CLOSING_MS = 3000
@@ -21,7 +22,7 @@ export class AdapterCalls {
   readonly #whenOpen: WhenOpen
   readonly #deadlineMs: number | undefined
   readonly #accepted = new Set<Promise<unknown>>()
-  readonly #waiting = new Set<() => void>()
+  readonly #waiting = new WaitingCalls<(options: CallOptions) => Promise<unknown>, unknown>()
   readonly #prepared = new Map<string, Prepared<unknown>>()
   #beforeClose: BeforeClose | undefined
   #isHeld = false
@@ -93,30 +94,17 @@ export class AdapterCalls {
 
   #accept<Result>(keys: Namespace, work: Work<Result>, deadline?: Deadline): Promise<Result> {
     const start = async (options: CallOptions): Promise<Result> => work(keys, options)
-    const call = this.#isHeld ? this.#wait(start, deadline ?? new Deadline(timingOf(keys).deadlineMs)) : start(deadline?.options ?? {})
+    const call = this.#isHeld
+      ? (this.#waiting.add(start, deadline ?? new Deadline(timingOf(keys).deadlineMs)) as Promise<Result>)
+      : start(deadline?.options ?? {})
     this.#finishBeforeClose(keys, call)
     return call
   }
 
-  #wait<Result>(start: (options: CallOptions) => Promise<Result>, deadline: Deadline): Promise<Result> {
-    return new Promise((resolve, reject) => {
-      const waiter = (): void => {
-        stopTimer()
-        resolve(start(deadline.options))
-      }
-      const stopTimer = deadline.watch(() => {
-        this.#waiting.delete(waiter)
-        reject(deadline.notSent())
-      })
-      this.#waiting.add(waiter)
-    })
-  }
-
   #release(): void {
     this.#isHeld = false
-    for (const start of this.#waiting) {
-      this.#waiting.delete(start)
-      start()
+    for (const { item: start, deadline, resolve } of this.#waiting.take()) {
+      resolve(start(deadline.options))
       if (this.#isHeld) return
     }
   }

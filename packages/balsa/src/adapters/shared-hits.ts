@@ -7,6 +7,7 @@ import { toTtlMs } from './adapter-store.js'
 import { Deadline } from './deadline.js'
 import { HitBlocks } from './hit-blocks.js'
 import { timingOf } from './store-timing.js'
+import { type WaitingCall, WaitingCalls } from './waiting-calls.js'
 
 export interface Hit {
   /** The length of the window, if this hit starts it. */
@@ -17,18 +18,14 @@ export interface Hit {
   readonly extensionMs: (count: number) => number | null
 }
 
-interface PendingHit {
-  readonly hit: Hit
-  readonly deadline: Deadline
-  readonly resolve: (window: WithTtl<number>) => void
-  readonly reject: (error: unknown) => void
-}
+type PendingHit = WaitingCall<Hit, WithTtl<number>>
 
 /** A counter that has writes in flight. */
 interface BusyCounter {
   readonly keys: Namespace
   readonly key: string
-  readonly waiting: Set<PendingHit>
+  /** A shared write lasts until the deadline of its last hit, so each hit keeps the timer for its own. */
+  readonly waiting: WaitingCalls<Hit, WithTtl<number>>
   writes: number
   /** Whether hits were written behind a write that was still in flight. */
   hasOverlap: boolean
@@ -37,7 +34,7 @@ interface BusyCounter {
 /** Gives each hit its count and its time left, as if it had been written alone. Also returns the window's last extension. */
 function windowsOf(hits: readonly PendingHit[], before: number, remainingMs: number) {
   let extendedMs: number | null = null
-  const windows = hits.map(({ hit }, at): WithTtl<number> => {
+  const windows = hits.map(({ item: hit }, at): WithTtl<number> => {
     // The counter is below zero between the two writes of another instance's late refund.
     const value = Math.max(1, before + at + 1)
     const extensionMs = hit.extensionMs(value)
@@ -54,12 +51,12 @@ export class SharedHits {
   count(keys: Namespace, key: string, hit: Hit, options: CallOptions): Promise<WithTtl<number>> {
     const deadline = new Deadline(options.deadlineMs ?? timingOf(keys).deadlineMs)
     const busy = this.#busy.get(key)
-    if (busy !== undefined) return this.#wait(busy, hit, deadline)
+    if (busy !== undefined) return busy.waiting.add(hit, deadline)
     const inBlock = this.#fromBlock(key, hit)
     if (inBlock !== null) return Promise.resolve(inBlock)
-    const counter = { keys, key, waiting: new Set<PendingHit>(), writes: 0, hasOverlap: false }
+    const counter: BusyCounter = { keys, key, waiting: new WaitingCalls(), writes: 0, hasOverlap: false }
     this.#busy.set(key, counter)
-    return new Promise((resolve, reject) => void this.#write(counter, [{ hit, deadline, resolve, reject }]))
+    return new Promise((resolve, reject) => void this.#write(counter, [{ item: hit, deadline, resolve, reject }]))
   }
 
   /** Sends the counter's waiting hits now, so that the store orders them before the next call. */
@@ -89,34 +86,17 @@ export class SharedHits {
     return blockSize > 1 ? this.#blocks.take(key) : null
   }
 
-  /** A shared write lasts until the deadline of its last hit, so each hit has a timer for its own. */
-  #wait({ waiting }: BusyCounter, hit: Hit, deadline: Deadline): Promise<WithTtl<number>> {
-    let stopTimer: (() => void) | undefined
-    const counted = new Promise<WithTtl<number>>((resolve, reject) => {
-      const pending = { hit, deadline, resolve, reject }
-      waiting.add(pending)
-      stopTimer = deadline.watch(() => reject(waiting.delete(pending) ? deadline.notSent() : deadline.noResponse()))
-    })
-    void counted.then(stopTimer, stopTimer)
-    return counted
-  }
-
   #send(counter: BusyCounter): void {
-    const { key, waiting } = counter
-    for (const pending of waiting) {
-      const inBlock = this.#fromBlock(key, pending.hit)
-      if (inBlock === null) break
-      waiting.delete(pending)
+    for (const pending of counter.waiting.take()) {
+      const inBlock = this.#fromBlock(counter.key, pending.item)
+      if (inBlock === null) return void this.#write(counter, [pending, ...counter.waiting.take()])
       pending.resolve(inBlock)
     }
-    const [first, ...others] = waiting
-    waiting.clear()
-    if (first !== undefined) void this.#write(counter, [first, ...others])
   }
 
   async #write(counter: BusyCounter, hits: readonly [PendingHit, ...PendingHit[]]): Promise<void> {
     const { keys, key } = counter
-    const { windowMs, blockSize } = hits[0].hit
+    const { windowMs, blockSize } = hits[0].item
     const { deadline } = hits.at(-1) ?? hits[0]
     counter.hasOverlap = counter.writes++ > 0
     this.#blocks.delete(key)
