@@ -5,9 +5,10 @@ import { checkOptions } from '@balsa/raft'
 import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapters/adapter-store.js'
 import { deleteRange } from './adapters/delete-range.js'
-import { holdResponse, holdResponses } from './adapters/held-responses.js'
+import { holdResponse, holdResponses, openResponseOf } from './adapters/held-responses.js'
 import { expiryOf } from './adapters/session-json.js'
 import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
+import { SlowRequests } from './adapters/slow-requests.js'
 
 export type { SessionStoreOptions } from './adapters/sessions.js'
 
@@ -29,12 +30,14 @@ const requestOf = (session: SessionData): IncomingMessage | undefined => (sessio
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
   readonly #disablesTouch: boolean
+  readonly #slowRequests: SlowRequests | null
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
     super()
     checkOptions('ExpressSessionStore', options, { ...SESSION_OPTIONS, disableTouch: 'boolean' })
     this.#sessions = new Sessions(FORMAT, store, options)
     this.#disablesTouch = options.disableTouch ?? false
+    this.#slowRequests = options.disableTouch || options.fixedLifetime ? null : new SlowRequests(this.#sessions)
   }
 
   /** Reads a session, or null if it does not exist. */
@@ -44,14 +47,17 @@ export class ExpressSessionStore extends Store {
 
   /** Called by express-session with the result of `get`. */
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
+    // A request that already has a session is reloading it, which renews nothing.
+    const response = request.session ? undefined : openResponseOf(request)
     const session = super.createSession(request, stored)
     this.#sessions.link(session, stored, session.cookie.expires)
+    if (response !== undefined) this.#slowRequests?.keepDuring(response, session.id, session)
     return session
   }
 
-  /** Stores a session until its cookie expires. One that has not changed since its request read it is only renewed. */
+  /** Stores a session until its cookie expires. The library's own save of an unchanged session only renews it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    const write = this.#sessions.save(id, session).then(() => undefined)
+    const write = this.#sessions.save(this, id, session).then(() => undefined)
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)
   }

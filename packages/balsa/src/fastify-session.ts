@@ -3,8 +3,9 @@ import type { Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/raft'
 import { type Callback, settle } from './adapters/adapter-store.js'
 import { holdResponse, holdResponses } from './adapters/held-responses.js'
-import type { StoredSession } from './adapters/session-json.js'
+import { expiryOf, hasOriginalMaxAge, type StoredSession } from './adapters/session-json.js'
 import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
+import { SlowRequests } from './adapters/slow-requests.js'
 
 export type { StoredSession } from './adapters/session-json.js'
 export type { SessionStoreOptions } from './adapters/sessions.js'
@@ -39,6 +40,9 @@ class ReadLink {
   }
 }
 
+/** The plugin refuses such a session too. Its key may have been kept for a slow request. */
+const hasEnded = (session: StoredSession): boolean => hasOriginalMaxAge(session) && (expiryOf(session) ?? Infinity) <= Date.now()
+
 const startOf = (generation: string): string => `{"__fastifySessionMetadata":{"generation":${JSON.stringify(generation)}`
 
 /** The plugin keeps a session's request under a symbol that it does not export. */
@@ -53,26 +57,33 @@ function requestOf(session: StoredSession): IncomingMessage | undefined {
  */
 export class FastifySessionStore {
   readonly #sessions: Sessions
+  readonly #slowRequests: SlowRequests | null
   readonly #destroying = new Map<string, Promise<void>>()
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions = {}) {
     checkOptions('FastifySessionStore', options, SESSION_OPTIONS)
     this.#sessions = new Sessions(FORMAT, store, options)
+    this.#slowRequests = options.fixedLifetime ? null : new SlowRequests(this.#sessions)
   }
 
   /** Reads a session, or null if it does not exist. */
   get<Session = StoredSession>(id: string, callback?: Callback<Session | null>): Promise<Session | null | undefined> {
-    const reading = this.#sessions.get<Session>(id)
+    const reading = this.#sessions.get<Session>(id).then((read) => (read instanceof Object && hasEnded(read as StoredSession) ? null : read))
     if (callback === undefined) return reading
-    const linked = reading.then((read) => (read instanceof Object ? Object.assign(read, { __balsa: new ReadLink(read) }) : read))
+    const linked = reading.then((read) => {
+      if (!(read instanceof Object)) return read
+      this.#slowRequests?.keepAfterRead(id, read as StoredSession)
+      return Object.assign(read, { __balsa: new ReadLink(read) })
+    })
     return settle(linked, callback)
   }
 
-  /** Stores a session until its cookie expires. One that has not changed since its request read it is only renewed. */
+  /** Stores a session until its cookie expires. The library's own save of an unchanged session only renews it. */
   set(id: string, session: StoredSession, callback?: Callback): Promise<void> {
     // Versions without generations save a request's session with `set` even while its `destroy()` is pending, which would undo the logout.
     const mayRevive = 'encryptedSessionId' in session && !('__fastifySessionMetadata' in session)
-    const write = (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#sessions.save(id, this.#linked(session)).then(() => undefined)
+    const write =
+      (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#sessions.save(this, id, this.#linked(session)).then(() => undefined)
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)
   }
@@ -105,7 +116,7 @@ export class FastifySessionStore {
     const accepts = (stored: unknown): boolean => ((stored as WithGeneration).__fastifySessionMetadata?.generation ?? id) === generation
     const condition = { start: startOf(generation), accepts, isRegeneration: !accepts(session) }
     // The error makes the plugin clear the cookie after a logout that was not awaited, also if the session needs no write.
-    if (await (this.#destroying.get(id)?.then(() => false) ?? this.#sessions.save(id, session, condition))) return
+    if (await (this.#destroying.get(id)?.then(() => false) ?? this.#sessions.save(this, id, session, condition))) return
     throw Object.assign(new Error('the session has been destroyed or regenerated'), { code: 'ENOENT' })
   }
 }

@@ -59,3 +59,9 @@ export function trackResponses(): void {
 export function holdResponses(matches: (response: ServerResponse) => boolean, write: Promise<unknown>): void {
   for (const responses of openResponses.values()) for (const response of responses) if (matches(response)) holdResponse(response.req, write)
 }
+
+/** Returns undefined for a WebSocket, and for a request that has ended or has no connection. */
+export function openResponseOf(request: HeldRequest): ServerResponse | undefined {
+  const responses = openResponses.get(request.httpVersionMajor === 2 && request.stream ? request.stream : request.socket)
+  return [...(responses ?? [])].find(({ req }) => req === request)
+}

@@ -2,6 +2,7 @@
  * Overlapping requests on three members with different wall clocks, through crashes and among the writes of release 0.6.0, in virtual
  * time. After each step, every session's key must hold the last save, and end within the bounds of a plain model.
  */
+import { ServerResponse } from 'node:http'
 import process from 'node:process'
 import cookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
@@ -26,7 +27,6 @@ const secret = 's'.repeat(32)
 interface Session {
   saves?: number
   readonly cookie: { maxAge: number | null; readonly expires?: Date | null }
-  save(done: (error?: unknown) => void): void
   destroy(done: (error?: unknown) => void): void
 }
 
@@ -34,37 +34,46 @@ interface Session {
 interface Library {
   create(maxAge: number | null): Promise<{ id: string; token: string; session: Session }>
   load(token: string): Promise<Session | null>
-  end(session: Session, isChanged: boolean): Promise<unknown>
+  end(session: Session): Promise<unknown>
   endAsReleased(id: string, session: Session, ttlMs: number): Promise<unknown>
 }
 
-const call = (session: Session, method: 'save' | 'destroy'): Promise<unknown> => new Promise((done) => session[method](done))
+const destroy = (session: Session): Promise<unknown> => new Promise((done) => session.destroy(done))
 
 function expressOn(keys: Namespace, random: SeededRandom): Library {
-  const store = new ExpressSessionStore(keys, { ttlMs: TTL_MS })
-  const { Cookie } = expressSession as unknown as { Cookie: new (options: object) => object }
+  const store = new ExpressSessionStore(keys, { ttlMs: TTL_MS }).setMaxListeners(0)
+  const ends = new WeakMap<Session, () => Promise<unknown>>()
+  /** Runs the middleware on a request without a connection. */
+  const begin = (token: string, maxAge: number | null = null) =>
+    new Promise<Session & { id: string }>((resolve, reject) => {
+      const request = { url: '/', headers: { cookie: `connect.sid=${token}` }, session: undefined as never }
+      const response = new ServerResponse(request as never)
+      const ended = new Promise((done) => Object.assign(response, { end: done }))
+      const options = { store, secret, resave: random.int(2) === 0, saveUninitialized: false, genid: () => `s${random.int(2 ** 30)}` }
+      expressSession({ ...options, cookie: { maxAge: maxAge ?? undefined } })(request as never, response as never, (error?: unknown) => {
+        if (error instanceof Error) return reject(error)
+        ends.set(request.session, () => (response.end(), ended))
+        resolve(request.session)
+      })
+    })
   return {
     async create(maxAge) {
-      const id = `s${random.int(2 ** 30)}`
-      const stored = JSON.parse(JSON.stringify({ cookie: new Cookie({ maxAge }) }))
-      return { id, token: id, session: store.createSession({ sessionID: id, sessionStore: store } as never, stored) as never }
+      const session = await begin('', maxAge)
+      return { id: session.id, token: encodeURIComponent(`s:${cookie.sign(session.id, secret)}`), session }
     },
-    load: (id) =>
-      new Promise((resolve, reject) =>
-        store.load(id, (error, found) => (error ? reject(error as Error) : resolve((found as never) ?? null))),
-      ),
-    end(session, isChanged) {
-      const touched = (session as unknown as expressSession.Session).touch()
-      const resaves = random.int(2) === 0
-      return isChanged || resaves ? call(session, 'save') : new Promise((done) => void store.touch(touched.id, touched, done))
-    },
+    load: (token) => begin(token).then((session) => (session.saves === undefined ? null : session)),
+    end: async (session) => ends.get(session)?.(),
     endAsReleased: (id, _, ttlMs) => keys.touch(`sessions/${id}`, ttlMs),
   }
 }
 
 async function fastifyOn(keys: Namespace): Promise<Library> {
-  const app = fastify().register(cookie)
+  const app = fastify()
+  await app.register(cookie)
+  const addHook = vi.spyOn(app, 'addHook')
   await app.register(fastifySession, { secret, store: new FastifySessionStore(keys, { ttlMs: TTL_MS }) })
+  const onSend = addHook.mock.calls.find(([name]) => name === 'onSend')?.[1] as (...given: unknown[]) => void
+  const reply = { setCookie: () => undefined, clearCookie: () => undefined }
   const decrypt = (token: string, options = {}) =>
     new Promise<Session & { sessionId: string; encryptedSessionId: string }>((resolve, reject) => {
       const request = {} as { session: never }
@@ -76,7 +85,7 @@ async function fastifyOn(keys: Namespace): Promise<Library> {
       return { id: session.sessionId, token: session.encryptedSessionId, session }
     },
     load: (token) => decrypt(token).then((session) => (session.saves === undefined ? null : session)),
-    end: (session) => call(session, 'save'),
+    end: (session) => new Promise((done) => onSend({ session, cookies: {}, protocol: 'https' }, reply, '', done)),
     endAsReleased: (id, session, ttlMs) =>
       keys.put(`sessions/${id}`, JSON.stringify({ __fastifySessionMetadata: undefined, ...session }), { ttlMs }),
   }
@@ -209,7 +218,7 @@ class SessionRun {
     this.#enter(request.instance)
     if (dice >= 20 || this.#now > user.earliestMs - 1000) return this.#renew(request)
     if (dice < 4) {
-      expect(await this.#cluster.run(call(session, 'destroy'))).toBeFalsy()
+      expect(await this.#cluster.run(destroy(session))).toBeFalsy()
       this.counts.loggedOut += 1
       return void Object.assign(user, { earliestMs: 0, latestMs: 0 })
     }
@@ -222,13 +231,13 @@ class SessionRun {
     if (read.lifetimeMs !== user.lifetimeMs) user.lifetimeChanges += 1
     session.saves = user.saves + 1
     Object.assign(user, this.#boundsOf(request), { saves: session.saves, lifetimeMs: read.lifetimeMs })
-    expect(await this.#cluster.run(instance.library.end(session, true))).toBeFalsy()
+    expect(await this.#cluster.run(instance.library.end(session))).toBeFalsy()
   }
 
   async #renew(request: OpenRequest): Promise<void> {
     const { instance, user, session, read } = request
     const [bounds, before] = [this.#boundsOf(request), this.#stored(user)]
-    await this.#cluster.run(instance.library.end(session, false))
+    await this.#cluster.run(instance.library.end(session))
     await this.#cluster.clock.advanceAsync(10)
     const after = this.#stored(user)
     if (before === null || (after === null && this.#now >= user.earliestMs)) return
@@ -246,7 +255,7 @@ class SessionRun {
     const instance = this.#enter(request?.instance)
     if (request) {
       request.user.latestMs &&= Math.max(request.user.latestMs, this.#boundsOf(request).latestMs)
-      void instance.library.end(request.session, false)
+      void instance.library.end(request.session)
       await cluster.clock.advanceAsync(this.#random.int(6))
     }
     const { replica, fileSystem } = instance.member
@@ -293,6 +302,9 @@ describe.each(['Express', 'Fastify'])('%s', (name) => {
       vi.spyOn(performance, 'now').mockImplementation(() => cluster.clock.now()),
     ]
     onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
+    // The timers for slow requests would fire in real time. sessions.test.ts covers them.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
     for (const member of cluster.members) await run.start(member)
     for (let step = 0; step < STEPS; step++) await run.step()
     expect(Math.min(...Object.values(run.counts)), JSON.stringify(run.counts)).toBeGreaterThan(0)

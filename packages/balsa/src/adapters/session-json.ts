@@ -58,3 +58,6 @@ function withoutDates(json: string): string {
 
 /** Whether two sessions are equal but for the cookie's dates, which move with every request. */
 export const isSameSession = (one: string, other: string): boolean => withoutDates(one) === withoutDates(other)
+
+/** Allows for express-session, whose `originalMaxAge` loses a millisecond now and then. */
+export const isShorter = (lifetimeMs: number, thanMs: number): boolean => lifetimeMs < 0.99 * thanMs

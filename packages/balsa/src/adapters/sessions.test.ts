@@ -1,5 +1,9 @@
 /** What a request costs and how long its session lasts, through the real libraries. */
-import { createServer } from 'node:http'
+import { once } from 'node:events'
+import { createServer, get as httpGet, type IncomingMessage } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { runInThisContext } from 'node:vm'
 import cookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
 import express from 'express'
@@ -27,13 +31,14 @@ interface Setup {
   readonly library: 'Express' | 'Express with resave' | 'Fastify'
   readonly cookie?: { maxAge?: number; expires?: Date }
   readonly options?: ExpressSessionStoreOptions
+  readonly rolling?: boolean
 }
 
 const call = (session: TestSession, method: 'save' | 'destroy' | 'regenerate'): Promise<void> =>
   new Promise((done) => void session[method](done))
 
 /** One user's browser, and a site on a clock that moves only with `pass`. */
-async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options }: Setup) {
+async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options, rolling = true }: Setup) {
   const store = await openStore()
   const [startMs, realNow] = [Date.now(), performance.now()]
   let [passedMs, sentCookie] = [0, '']
@@ -42,6 +47,8 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
     vi.spyOn(performance, 'now').mockImplementation(() => Math.ceil(realNow) + passedMs),
   ]
   onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
   const actions: Action[] = []
   const handle = async (given: object): Promise<string> => {
     const request = given as { session: TestSession }
@@ -49,7 +56,7 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
     await actions.shift()?.(request.session, request)
     return user
   }
-  const common = { secret, rolling: true, saveUninitialized: false, cookie: { ...settings, secure: false } }
+  const common = { secret, rolling, saveUninitialized: false, cookie: { ...settings, secure: false } }
   let server
   if (library === 'Fastify') {
     const app = fastify().register(cookie)
@@ -58,16 +65,16 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
     server = app.server
   } else {
     const sessions = expressSession({ ...common, resave: library !== 'Express', store: new ExpressSessionStore(store, options) })
-    server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.send(user))))
+    server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.end(user))))
   }
   const url = await listen(server)
   /** Returns the user that the request found. */
   const visit = async (action: Action = () => undefined): Promise<string> => {
     actions.push(action)
-    const response = await fetch(url, { headers: { cookie: sentCookie } })
+    const [response] = (await once(httpGet(url, { headers: { cookie: sentCookie } }), 'response')) as [IncomingMessage]
     // A cleared cookie stays, as it would in another tab.
-    sentCookie = /^[^=]+=[^;]+/.exec(response.headers.get('set-cookie') ?? '')?.[0] ?? sentCookie
-    return response.text()
+    sentCookie = /^[^=]+=[^;]+/.exec(response.headers['set-cookie']?.[0] ?? '')?.[0] ?? sentCookie
+    return text(response)
   }
   const lastIndex = async (): Promise<number> => Number(/^balsa_log_last_index\S* (\d+)/m.exec(await store.metrics())?.[1])
   return {
@@ -77,6 +84,14 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
     async pass(ms: number): Promise<void> {
       passedMs += ms
       await store.advance(ms)
+    },
+    /** Like `pass`, and runs the adapter's timers. */
+    async wait(ms: number): Promise<void> {
+      for (let waitedMs = 0; waitedMs < ms; waitedMs += 1000) {
+        vi.advanceTimersByTime(1000)
+        for (let round = 0; round < 3; round++) await Promise.all([store.advance(), nextIteration()])
+        await this.pass(1000)
+      }
     },
     async entriesOf(work: () => Promise<unknown>): Promise<number> {
       // After a pause, the first read of an expiring key may log the time.
@@ -138,6 +153,51 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     expect(await site.entriesOf(() => site.visit((session) => call(Object.assign(session, { user: 'bob' }), 'save')))).toBe(1)
     const takeBack: Action = (session) => call(Object.assign(session, { user: 'cy' }), 'save').then(() => (session.user = 'bob'))
     expect([await site.entriesOf(() => site.visit(takeBack)), await site.visit()]).toEqual([2, 'bob'])
+  })
+
+  it('writes each save of the application, also of an object that has outlived its request', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    const kept: TestSession[] = []
+    await site.visit((session) => kept.push(session))
+    for (let round = 0; round < 2; round++) {
+      await site.logIn('bob')
+      for (const session of kept) await call(session, 'save')
+      expect(await site.visit()).toBe('ann')
+    }
+    await site.visit((session) => site.logIn('bob').then(() => call(session, 'save')))
+    expect(await site.visit()).toBe('ann')
+  })
+
+  it.each([20_000, 58_000])('keeps a session whose old expiry passes during a request that began after %i ms', async (idleMs) => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(idleMs)
+    await site.visit(() => site.wait(50_000))
+    expect(await site.visit()).toBe('ann')
+    await site.wait(MINUTE_MS + 1000)
+    expect(await site.visit()).toBe('nobody')
+  })
+
+  it.each([0, 8000])('undoes no logout that comes %i ms into such a request', async (afterMs) => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(50_000)
+    await site.visit(async () => {
+      await site.wait(afterMs)
+      await site.visit((session) => call(session, 'destroy'))
+      await site.wait(20_000)
+    })
+    expect([await site.leftMs(), await site.visit()]).toEqual([0, 'nobody'])
+  })
+
+  it('writes once for a quick request to a session that has nearly expired', async () => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(58_000)
+    await site.visit()
+    await site.wait(55_000)
+    expect((await site.store.range({ prefix: 'sessions/' })).entries[0]?.version).toBe(2)
   })
 
   it.each([MINUTE_MS, 5 * HOUR_MS])('follows a maxAge that a request sets to %i', async (maxAge) => {
@@ -233,7 +293,8 @@ it('does not write an unchanged session in the form of @fastify/session 6', asyn
   }
   await sessions.set('id', dated(null, DAY_MS))
   const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
-  await sessions.set('id', dated(read, DAY_MS + 1000))
+  const filename = '/app/node_modules/@fastify/session/lib/fastifySession.js'
+  await runInThisContext('(store, session) => store.set("id", session)', { filename })(sessions, dated(read, DAY_MS + 1000))
   expect((await store.get('sessions/id'))?.version).toBe(1)
 })
 
@@ -246,4 +307,43 @@ it.each(['destroy', 'regenerate'] as const)('fails the save of a Fastify session
     outcome = await call(session, 'save')
   })
   expect(outcome).toMatchObject({ code: 'ENOENT' })
+})
+
+it.each([{}, { exactExpiry: true }])("with resave, moves the cookie's stored date, so that a copy can be stored: %o", async (options) => {
+  const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: 3000 }, options })
+  const leftMs: number[] = []
+  await site.logIn()
+  for (let request = 0; request < 5; request++) {
+    await site.pass(1000)
+    await site.visit((session) => leftMs.push(session.cookie.maxAge))
+  }
+  const sessions = new ExpressSessionStore(site.store)
+  for (const { id, ...copy } of (await sessions.all()) ?? []) await sessions.set(id, copy)
+  expect([leftMs, await site.visit()]).toEqual([Array(5).fill(2000), 'ann'])
+})
+
+it.each<Setup>([
+  { library: 'Fastify', rolling: false },
+  { library: 'Fastify', options: { fixedLifetime: true } },
+  { library: 'Express', options: { fixedLifetime: true } },
+  { library: 'Express', options: { disableTouch: true } },
+])('a slow request does not prolong a session that it would not renew: %o', async (setup) => {
+  const site = await siteOf({ ...setup, cookie: { maxAge: MINUTE_MS } })
+  await site.logIn()
+  await site.pass(55_000)
+  expect([await site.visit(() => site.wait(7000)), await site.visit()]).toEqual(['ann', 'nobody'])
+})
+
+it.each([
+  { isStream: false, cookie: { maxAge: MINUTE_MS }, user: 'ann' },
+  { isStream: false, cookie: {}, user: 'ann' },
+  { isStream: true, cookie: { maxAge: MINUTE_MS }, user: 'nobody' },
+])('Express keeps a session beyond its lifetime only until the headers are sent: %o', async ({ isStream, user, ...setup }) => {
+  const site = await siteOf({ ...setup, library: 'Express with resave', rolling: false, options: { ttlMs: MINUTE_MS } })
+  await site.logIn()
+  await site.visit((_, request) => {
+    if (isStream) (request as unknown as express.Request).res?.flushHeaders()
+    return site.wait(2 * MINUTE_MS)
+  })
+  expect(await site.visit()).toBe(user)
 })

@@ -3,7 +3,8 @@
  *
  * A write gives the key a little more time than the cookie has: the slack. A session that has not changed is written again only when the
  * slack is used up. The store says how long the key has left, so the decision needs no agreement of wall clocks, and sees the writes of
- * every release. Such a renewal is conditional on the revision that was read, so it undoes nothing.
+ * every release. Such a renewal is conditional on the revision that was read, so it undoes nothing. A save that the application
+ * calls is always a write.
  */
 import type { KeyValue, Namespace, Operation, TransactionResult } from '@balsa/kv'
 import { reportingTimeLeft } from '@balsa/kv/internal'
@@ -12,7 +13,8 @@ import { AdapterCalls } from './adapter-calls.js'
 import { type Callback, settle, toTtlMs, whenOpenIn } from './adapter-store.js'
 import { FailureWarnings } from './failure-warnings.js'
 import { trackResponses } from './held-responses.js'
-import { expiryOf, hasOriginalMaxAge, isSameSession, maxAgeOf, type StoredSession, withExpiry } from './session-json.js'
+import { isSavedByLibrary } from './session-caller.js'
+import { expiryOf, hasOriginalMaxAge, isSameSession, isShorter, maxAgeOf, type StoredSession, withExpiry } from './session-json.js'
 
 const DAY_MS = 86_400_000
 const MAX_SLACK_MS = 60_000
@@ -39,7 +41,7 @@ export const SESSION_OPTIONS = { prefix: 'string', ttlMs: 'number', exactExpiry:
 /** How a library's sessions are stored. */
 export interface SessionFormat {
   readonly adapter: string
-  /** Whether the library ends a session at the date in its JSON. That date then has the slack too, and each renewal moves it. */
+  /** Whether the library ends a session at the date in its JSON. That date then has the slack too. */
   readonly checksStoredExpiry: boolean
   readonly stringify: (session: StoredSession) => string
 }
@@ -95,6 +97,8 @@ interface SessionWrite {
   readonly wanted: WantedExpiry
   readonly keepsExpiry: boolean
   readonly mayCreate: boolean
+  /** Whether a renewal also stores the cookie's date. As in connect-redis, a save does and a touch does not. */
+  readonly movesDate: boolean
   readonly condition: SaveCondition | undefined
 }
 
@@ -110,9 +114,6 @@ const versionWritten = (json: string, { results: [put] }: TransactionResult): St
   put?.type === 'put' ? { json, modRevision: put.modRevision, lease: put.lease } : null
 
 const sessionOf = ({ json }: StoredVersion): StoredSession => (JSON.parse(json) as StoredSession | null) ?? {}
-
-/** Allows for express-session, whose `originalMaxAge` loses a millisecond now and then. */
-const isShorter = (lifetimeMs: number, thanMs: number): boolean => lifetimeMs < 0.99 * thanMs
 
 /** Uses plain `JSON.stringify`, like other session stores: a JSON view would refuse a session that has a function or a Map. */
 export class Sessions {
@@ -176,21 +177,26 @@ export class Sessions {
     if (origin !== undefined && !this.#origins.has(session)) this.#origins.set(session, { ...origin, date })
   }
 
-  /** Stores a session, or only renews it if it has not changed. Returns false if it is gone, or `condition` does not hold. */
-  async save(id: string, session: StoredSession, condition?: SaveCondition): Promise<boolean> {
+  isWriting(id: string): boolean {
+    return this.#lastWrites.has(id)
+  }
+
+  /**
+   * Stores a session that was passed to `store`. The library's own save only renews one that has not changed. Returns false if the session
+   * is gone, or `condition` does not hold.
+   */
+  async save(store: object, id: string, session: StoredSession, condition?: SaveCondition): Promise<boolean> {
     const json = this.#format.stringify(session)
-    // Only the libraries save by habit. An application that stores a plain object means to write it.
-    const isOfLibrary = typeof (session as { touch?: unknown }).touch === 'function'
-    return this.#write(id, session, condition, (keys, write, version) =>
-      isOfLibrary && version !== null && isSameSession(json, version.json)
-        ? this.#renew(keys, write, version)
-        : this.#put(keys, write, json),
+    const known = this.#origins.get(session)?.version
+    const isRenewal = known && isSameSession(json, known.json) && isSavedByLibrary(session, store)
+    return this.#write(id, session, { condition, movesDate: true }, (keys, write, version) =>
+      isRenewal && version !== null ? this.#renew(keys, write, version) : this.#put(keys, write, json),
     )
   }
 
   /** Renews a session, whatever it contains. */
   async touch(id: string, session: StoredSession): Promise<void> {
-    await this.#write(id, session, undefined, async (keys, write, version) => {
+    await this.#write(id, session, { condition: undefined, movesDate: false }, async (keys, write, version) => {
       if (version !== null) return this.#renew(keys, write, version)
       if (hasExpired(write)) await keys.delete(id)
       else if (!write.keepsExpiry) await keys.touch(id, write.wanted.ttlMs)
@@ -206,17 +212,17 @@ export class Sessions {
   async #write(
     id: string,
     session: StoredSession,
-    condition: SaveCondition | undefined,
+    { condition, movesDate }: Pick<SessionWrite, 'condition' | 'movesDate'>,
     work: (keys: Namespace, write: SessionWrite, version: StoredVersion | null) => Promise<WriteOutcome>,
   ): Promise<boolean> {
     const known = this.#origins.get(session)
     const origin = known?.id === id ? known : { id, date: null, expiryMs: null, hasBeenStored: false, version: null }
     const expiryMs = expiryOf(session)
-    // A date that has not been set since the read asks for nothing. It may be outdated, because a renewal need not move it.
+    // A date that has not been set since the read asks for nothing. It may be outdated, because a touch does not move it.
     const hasStoredDate =
       expiryMs !== null && expiryMs === origin.expiryMs && (session.cookie?.expires === origin.date || maxAgeOf(session) === 0)
     const isFixed = this.#isFixed && condition?.isRegeneration !== true && (expiryMs ?? Infinity) > Date.now()
-    const asked = { id, keepsExpiry: hasStoredDate || isFixed, mayCreate: !(this.#isFixed && origin.hasBeenStored), condition }
+    const asked = { id, keepsExpiry: hasStoredDate || isFixed, mayCreate: !(this.#isFixed && origin.hasBeenStored), condition, movesDate }
     const wantedNow = this.#wantedExpiryOf(session)
     const pending = { ...origin, version: null }
     this.#origins.set(session, pending)
@@ -233,16 +239,17 @@ export class Sessions {
     }
   }
 
-  #lifetimeOf(session: StoredSession): number {
+  lifetimeOf(session: StoredSession): number {
     return expiryOf(session) === null ? this.#defaultTtlMs : maxAgeOf(session)
   }
 
   /** Reads the cookie now. The result computes its time left later, because a call may wait for the store to open. */
   #wantedExpiryOf(session: StoredSession): () => WantedExpiry {
-    const [expiryMs, lifetimeMs] = [expiryOf(session), this.#lifetimeOf(session)]
+    const [expiryMs, lifetimeMs] = [expiryOf(session), this.lifetimeOf(session)]
     const slackMs = this.#hasSlack ? Math.min(MAX_SLACK_MS, lifetimeMs / 100) : 0
     const addedMs = Math.floor((1 - MARGIN) * slackMs)
-    const storedExpiryMs = expiryMs !== null && hasOriginalMaxAge(session) ? expiryMs + addedMs : expiryMs
+    const storedExpiryMs =
+      expiryMs !== null && this.#format.checksStoredExpiry && hasOriginalMaxAge(session) ? expiryMs + addedMs : expiryMs
     return () => {
       const leftMs = expiryMs === null ? lifetimeMs : expiryMs - Date.now()
       const endMs = performance.now() + leftMs
@@ -294,7 +301,7 @@ export class Sessions {
         write.condition === undefined ? read : keys.get(write.id, { consistency: 'stale' }),
       ])
       if (endMs === null || current?.modRevision !== read.modRevision) return this.#renewCurrent(keys, write, read)
-      if (endMs <= wanted.endMs + wanted.slackMs && this.#lasts(read, endMs - MARGIN * wanted.slackMs, wanted)) return read
+      if (endMs <= wanted.endMs + wanted.slackMs && this.#lasts(read, endMs - MARGIN * wanted.slackMs, write)) return read
     }
     return (await this.#setEnd(keys, write, read, wanted.storedEndMs)) ?? this.#renewCurrent(keys, write, read)
   }
@@ -305,34 +312,35 @@ export class Sessions {
    */
   async #renewCurrent(keys: Namespace, write: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
     const { id, wanted, condition } = write
-    const readLifetimeMs = this.#lifetimeOf(sessionOf(read))
+    const readLifetimeMs = this.lifetimeOf(sessionOf(read))
     for (;;) {
       const entry = await keys.get(id)
       if (entry === null || condition?.accepts(entry.json()) === false) return 'gone'
       const current = versionOf(entry)
-      if (isShorter(this.#lifetimeOf(sessionOf(current)), readLifetimeMs)) return read
+      if (isShorter(this.lifetimeOf(sessionOf(current)), readLifetimeMs)) return read
       const keptEndMs = isShorter(wanted.lifetimeMs, readLifetimeMs) ? 0 : ((await endOf(keys, current)) ?? 0)
-      if (this.#lasts(current, keptEndMs, wanted)) return read
+      if (this.#lasts(current, keptEndMs, write)) return read
       if (await this.#setEnd(keys, write, current, Math.max(keptEndMs, wanted.storedEndMs))) return read
     }
   }
 
   /** Returns the new version, or null if `version` is no longer the stored one. */
-  async #setEnd(keys: Namespace, { id: key, wanted }: SessionWrite, version: StoredVersion, endMs: number): Promise<StoredVersion | null> {
-    const { checksStoredExpiry } = this.#format
-    const json = checksStoredExpiry ? withExpiry(version.json, wanted.storedExpiryMs) : version.json
+  async #setEnd(keys: Namespace, write: SessionWrite, version: StoredVersion, endMs: number): Promise<StoredVersion | null> {
+    const { id: key, wanted, movesDate } = write
+    const json = movesDate ? withExpiry(version.json, wanted.storedExpiryMs) : version.json
     const result = await keys.transaction({
       compare: [{ key, modRevision: version.modRevision }],
-      success: [{ type: 'put', key, value: checksStoredExpiry ? json : { keep: true }, ttlMs: toTtlMs(endMs - performance.now()) }],
+      success: [{ type: 'put', key, value: movesDate ? json : { keep: true }, ttlMs: toTtlMs(endMs - performance.now()) }],
     })
     return versionWritten(json, result)
   }
 
-  #lasts(version: StoredVersion, endMs: number, wanted: WantedExpiry): boolean {
+  #lasts(version: StoredVersion, endMs: number, { wanted, movesDate }: SessionWrite): boolean {
     if (endMs < wanted.endMs) return false
-    if (!this.#format.checksStoredExpiry) return true
+    if (!movesDate) return true
+    const mayLagMs = this.#format.checksStoredExpiry ? 0 : wanted.slackMs
     const stored = sessionOf(version)
-    return !hasOriginalMaxAge(stored) || (expiryOf(stored) ?? Infinity) >= (wanted.expiryMs ?? Infinity)
+    return !hasOriginalMaxAge(stored) || (expiryOf(stored) ?? Infinity) + mayLagMs >= (wanted.expiryMs ?? Infinity)
   }
 }
 

@@ -1,0 +1,101 @@
+/**
+ * Keeps a session from expiring between a request's read and its renewal. That renewal must not store a missing session again, because it
+ * cannot tell an expiry from a logout. So the key is extended shortly before it ends. A request that ends sooner costs only a timer.
+ */
+import type { ServerResponse } from 'node:http'
+import type { Namespace } from '@balsa/kv'
+import { toTtlMs } from './adapter-store.js'
+import { expiryOf, hasOriginalMaxAge, isShorter, type StoredSession } from './session-json.js'
+import type { Sessions } from './sessions.js'
+
+/** How long before its end a key is extended, at most. It allows for an election. */
+const MAX_LEAD_MS = 15_000
+/** How long a request may take if its end cannot be observed. */
+const UNOBSERVED_REQUEST_MS = 600_000
+const MAX_RETRY_MS = 1000
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+interface KeptSession {
+  readonly id: string
+  readonly lifetimeMs: number
+  readonly leadMs: number
+  /** Returns the `performance.now()` until which the request needs the key. */
+  readonly neededUntilMs: () => number
+  timer?: NodeJS.Timeout
+}
+
+/** An Express response, or the id of a Fastify session. */
+type Reader = ServerResponse | string
+
+const retryMsOf = ({ lifetimeMs }: KeptSession): number => Math.min(MAX_RETRY_MS, lifetimeMs / 100)
+
+export class SlowRequests {
+  readonly #sessions: Sessions
+  readonly #kept = new Map<Reader, KeptSession>()
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions
+  }
+
+  /** For express-session, which renews in every request. Once the headers are sent, the lifetime stops moving, so a stream cannot prolong it. */
+  keepDuring(response: ServerResponse, id: string, session: StoredSession): void {
+    let activeMs = performance.now()
+    this.#keep(response, id, session, () => (response.headersSent ? activeMs : (activeMs = performance.now())))
+    response.once('close', () => this.#stop(response))
+  }
+
+  /**
+   * For @fastify/session, which tells a store neither its request nor whether it will renew. The session still ends at its stored date
+   * unless it does, so this is only for sessions that have one.
+   */
+  keepAfterRead(id: string, session: StoredSession): void {
+    const readMs = performance.now()
+    if (hasOriginalMaxAge(session) && expiryOf(session) !== null) this.#keep(id, id, session, () => readMs)
+  }
+
+  #keep(reader: Reader, id: string, session: StoredSession, activeMs: () => number): void {
+    const lifetimeMs = this.#sessions.lifetimeOf(session)
+    if (!(lifetimeMs > 0)) return
+    const kept = { id, lifetimeMs, leadMs: Math.min(MAX_LEAD_MS, lifetimeMs / 2), neededUntilMs: () => activeMs() + lifetimeMs }
+    const leftMs = (expiryOf(session) ?? 0) - Date.now()
+    this.#stop(reader)
+    this.#kept.set(reader, kept)
+    // A touch does not move the stored date, so one that has long passed says nothing about the key.
+    this.#checkIn(leftMs > -lifetimeMs / 100 ? leftMs - kept.leadMs : retryMsOf(kept), reader, kept)
+  }
+
+  #stop(reader: Reader): void {
+    clearTimeout(this.#kept.get(reader)?.timer)
+    this.#kept.delete(reader)
+  }
+
+  #checkIn(delayMs: number, reader: Reader, kept: KeptSession): void {
+    if (typeof reader === 'string' && delayMs > UNOBSERVED_REQUEST_MS) return this.#stop(reader)
+    const isWanted = (): boolean => this.#kept.get(reader) === kept
+    const check = async (): Promise<void> => {
+      // The request's own write reports a store that fails.
+      const nextMs = await this.#sessions.calls.run((keys) => this.#extend(keys, kept, isWanted)).catch(() => null)
+      if (!isWanted()) return
+      if (nextMs === null) this.#stop(reader)
+      else this.#checkIn(nextMs, reader, kept)
+    }
+    kept.timer = setTimeout(() => void check(), Math.min(MAX_TIMER_MS, Math.max(1, delayMs))).unref()
+  }
+
+  /** Extends the key if that is due. Returns the ms until the next check, or null if none is needed. */
+  async #extend(keys: Namespace, kept: KeptSession, isWanted: () => boolean): Promise<number | null> {
+    const { id: key, lifetimeMs, leadMs } = kept
+    const entry = await keys.getWithTtl(key)
+    if (entry === null || !isWanted() || isShorter(this.#sessions.lifetimeOf(entry.json()), lifetimeMs)) return null
+    const ttlMs = kept.neededUntilMs() - performance.now()
+    if (ttlMs <= 0) return null
+    if (entry.remainingMs > leadMs) return Math.min(ttlMs, entry.remainingMs - leadMs) + retryMsOf(kept)
+    if (ttlMs <= entry.remainingMs + retryMsOf(kept)) return null
+    if (!this.#sessions.isWriting(key))
+      await keys.transaction({
+        compare: [{ key, modRevision: entry.modRevision }],
+        success: [{ type: 'put', key, value: { keep: true }, ttlMs: toTtlMs(ttlMs) }],
+      })
+    return retryMsOf(kept)
+  }
+}
