@@ -52,6 +52,8 @@ it('gives hits back to their block without a write, and the others to the store'
   await hit(limiter(store, MINUTE_MS))
   const limits = inBlocks(store)
   await hit(limits)
+  // The first read of an expiring key may log the time.
+  await limits.get('ann')
   const entries = await entriesDuring(store, async () => {
     for (let sent = 0; sent < 30; sent++) expect(await Promise.all([limits.decrement('ann'), hit(limits)])).toEqual([undefined, 2])
   })
@@ -82,11 +84,43 @@ it('uses up a block that was counted before a reset at another instance, and the
   expect([await hit(limits), await hit(limits)]).toEqual([2, 1])
 })
 
+it('notices a reset at another instance although each refused hit is given back', async () => {
+  const store = await openStore()
+  const limits = inBlocks(store)
+  await Promise.all(times(1000, () => hit(limits)))
+  const request = (): Promise<number> => hit(limits).then((count) => (count > 1000 ? limits.decrement('ann').then(() => count) : count))
+  expect(await request()).toBe(1001)
+  await limiter(store, MINUTE_MS).resetKey('ann')
+  const counts = []
+  for (let sent = 0; sent < 100; sent++) counts.push(await request())
+  expect(counts).toEqual([...times(9, () => 1001), ...times(91, (at) => at + 1)])
+})
+
+it.each([true, false])('counts from one again after a burst has been given back, with the last hit awaited: %s', async (isAwaited) => {
+  const limits = inBlocks(await openStore())
+  await Promise.all(times(30, () => hit(limits)))
+  const last = hit(limits)
+  if (isAwaited) await last
+  await Promise.all([last, ...times(31, () => limits.decrement('ann'))])
+  expect([await hit(limits), await hit(limits)]).toEqual([1, 2])
+})
+
+it("keeps a block's low counts at a check, and serves from it if the check fails", async () => {
+  const store = await openStore()
+  const limits = inBlocks(store)
+  await hit(limits)
+  await hit(inBlocks(store))
+  const get = vi.spyOn(store, 'get').mockRejectedValueOnce(new Error('unreachable'))
+  for (let sent = 0; sent < 30; sent++) expect(await limits.decrement('ann').then(() => hit(limits))).toBe(1)
+  expect(get).toHaveBeenCalledTimes(3)
+})
+
 it('has no room past 50,000 blocks, keeps those, and has room again when their windows end', () => {
   let nowMs = 0
   const [blocks, clock] = [new HitBlocks(), { now: () => nowMs }]
   let added = 0
-  while (blocks.hasRoom() && added < 60_000) blocks.add(`client ${added++}`, { count: 1, highest: 10, lowest: 0, clock, endMs: 100 })
+  while (blocks.hasRoom() && added < 60_000)
+    blocks.add(`client ${added++}`, { count: 1, highest: 10, lowest: 0, hitsUntilCheck: 9, clock, endMs: 100 })
   expect([added, blocks.take('client 0')]).toEqual([50_000, { value: 2, remainingMs: 100 }])
   nowMs = 100
   expect([blocks.hasRoom(), blocks.take('client 1')]).toEqual([true, null])

@@ -2,6 +2,9 @@
  * Hits that an instance has counted in advance. A write that takes a counter from 20 to 30 owns the counts 21 to 30, and each later hit
  * gets the next of them. No other hit of that window gets these counts, so the limiter admits no more than its limit, whatever that is.
  * A block that is lost, as in a crash, can only make the limiter refuse early.
+ *
+ * Refunds can keep a block from being used up, while a reset or other refunds lower the counter. So a block is compared with its counter
+ * whenever it has served as many hits as it has counts.
  */
 import type { WithTtl } from '@balsa/kv'
 import type { StoreTiming } from '@balsa/kv/internal'
@@ -13,15 +16,20 @@ export interface HitBlock {
   /** The count of the latest hit. */
   count: number
   /** The highest count that the block owns. */
-  readonly highest: number
+  highest: number
   /** How far refunds may lower `count`. */
-  readonly lowest: number
+  lowest: number
+  /** How many more hits it serves before it is compared with its counter. */
+  hitsUntilCheck: number
   readonly clock: Pick<StoreTiming, 'now'>
   /** A time on `clock` that is no later than the end of the window. */
   readonly endMs: number
 }
 
 const leftMsOf = ({ clock, endMs }: HitBlock): number => Math.floor(endMs - clock.now())
+
+const isUsable = (block: HitBlock | undefined): block is HitBlock =>
+  block !== undefined && block.count < block.highest && leftMsOf(block) > 0
 
 export class HitBlocks {
   /** Oldest first. */
@@ -43,7 +51,36 @@ export class HitBlocks {
   /** Returns the next count, or null if the client has no block, or has used it up. */
   take(key: string): WithTtl<number> | null {
     const block = this.#blocks.get(key)
-    return block !== undefined && block.count < block.highest ? this.#change(block, 1) : null
+    if (!isUsable(block)) return null
+    block.hitsUntilCheck -= 1
+    return this.#change(block, 1)
+  }
+
+  /** Returns whether the next hit must wait for `lowerTo`. If so, the block may then serve `hits` more. */
+  startCheck(key: string, hits: number): boolean {
+    const block = this.#blocks.get(key)
+    if (!isUsable(block) || block.hitsUntilCheck > 0) return false
+    block.hitsUntilCheck = hits
+    return true
+  }
+
+  requireCheck(key: string): void {
+    const block = this.#blocks.get(key)
+    if (block !== undefined) block.hitsUntilCheck = 0
+  }
+
+  /**
+   * Moves the unused counts down to end at the counter's value, as if they were given back and counted again. A counter that is too low to
+   * contain them has been reset.
+   */
+  lowerTo(key: string, counted: number): void {
+    const block = this.#blocks.get(key)
+    if (block === undefined || !(counted < block.highest)) return
+    const by = block.highest - counted
+    block.highest -= by
+    block.count -= by
+    block.lowest = Math.max(0, block.lowest - by)
+    if (block.count < 0) this.#blocks.delete(key)
   }
 
   /** Returns the count after the refund, or null if no block can take it. */

@@ -103,7 +103,6 @@ export class HitCounters {
     return this.#run(name, async (keys, key, options) => {
       const inBlock = this.#hits.refundToBlock(key)
       if (inBlock !== null) return inBlock
-      this.#hits.flush(key)
       const [after, { results }] = await Promise.all([
         keys.increment(key, -1, { ...options, windowMs: toTtlMs(windowMs) }),
         keys.transaction(atLeastZero(key), options),

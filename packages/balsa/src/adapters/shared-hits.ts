@@ -20,15 +20,17 @@ export interface Hit {
 
 type PendingHit = WaitingCall<Hit, WithTtl<number>>
 
-/** A counter that has writes in flight. */
+/** A counter that has calls in flight: writes, or the read that checks its block. */
 interface BusyCounter {
   readonly keys: Namespace
   readonly key: string
   /** A shared write lasts until the deadline of its last hit, so each hit keeps the timer for its own. */
   readonly waiting: WaitingCalls<Hit, WithTtl<number>>
-  writes: number
-  /** Whether hits were written behind a write that was still in flight. */
+  calls: number
+  /** Whether hits were written behind a call that was still in flight. */
   hasOverlap: boolean
+  /** Whether a refund was sent behind a write that was still in flight. */
+  hasRefund: boolean
 }
 
 /** Gives each hit its count and its time left, as if it had been written alone. Also returns the window's last extension. */
@@ -52,11 +54,15 @@ export class SharedHits {
     const deadline = new Deadline(options.deadlineMs ?? timingOf(keys).deadlineMs)
     const busy = this.#busy.get(key)
     if (busy !== undefined) return busy.waiting.add(hit, deadline)
-    const inBlock = this.#fromBlock(key, hit)
+    const needsCheck = hit.blockSize > 1 && this.#blocks.startCheck(key, hit.blockSize)
+    const inBlock = needsCheck ? null : this.#fromBlock(key, hit)
     if (inBlock !== null) return Promise.resolve(inBlock)
-    const counter: BusyCounter = { keys, key, waiting: new WaitingCalls(), writes: 0, hasOverlap: false }
+    const counter: BusyCounter = { keys, key, waiting: new WaitingCalls(), calls: 0, hasOverlap: false, hasRefund: false }
     this.#busy.set(key, counter)
-    return new Promise((resolve, reject) => void this.#write(counter, [{ item: hit, deadline, resolve, reject }]))
+    if (!needsCheck) return new Promise((resolve, reject) => void this.#write(counter, [{ item: hit, deadline, resolve, reject }]))
+    const counting = counter.waiting.add(hit, deadline)
+    void this.#checkBlock(counter, deadline)
+    return counting
   }
 
   /** Sends the counter's waiting hits now, so that the store orders them before the next call. */
@@ -65,9 +71,15 @@ export class SharedHits {
     if (counter !== undefined) this.#send(counter)
   }
 
-  /** Gives a hit back without a write, if the client's block can take it. Returns null otherwise. */
+  /** Gives a hit back without a write, if the client's block can take it. Otherwise flushes and returns null, and the caller writes. */
   refundToBlock(key: string): WithTtl<number> | null {
-    return this.#busy.has(key) ? null : this.#blocks.refund(key)
+    const inBlock = this.#blocks.refund(key)
+    if (inBlock !== null) return inBlock
+    this.flush(key)
+    this.#blocks.requireCheck(key)
+    const counter = this.#busy.get(key)
+    if (counter !== undefined) counter.hasRefund = true
+    return null
   }
 
   /** Like `flush`, before a reset: later hits get nothing from the writes so far. */
@@ -94,11 +106,24 @@ export class SharedHits {
     }
   }
 
+  async #checkBlock(counter: BusyCounter, deadline: Deadline): Promise<void> {
+    const { keys, key } = counter
+    counter.calls += 1
+    try {
+      const entry = await keys.get(key, deadline.options)
+      if (this.#busy.get(key) === counter) this.#blocks.lowerTo(key, Number(entry?.text() ?? 0))
+    } catch {
+      // The block's counts are still safe to use.
+    }
+    this.#endCall(counter)
+  }
+
   async #write(counter: BusyCounter, hits: readonly [PendingHit, ...PendingHit[]]): Promise<void> {
     const { keys, key } = counter
     const { windowMs, blockSize } = hits[0].item
     const { deadline } = hits.at(-1) ?? hits[0]
-    counter.hasOverlap = counter.writes++ > 0
+    counter.hasOverlap = counter.calls++ > 0
+    counter.hasRefund &&= counter.hasOverlap
     this.#blocks.delete(key)
     const takesBlock = blockSize > hits.length && !counter.hasOverlap && this.#blocks.hasRoom()
     const by = takesBlock ? blockSize : hits.length
@@ -111,8 +136,9 @@ export class SharedHits {
         // The refund of a later write's hit, which may have been refused, must not free one of these lower counts.
         const lowest = counter.hasOverlap ? value : Math.max(0, before)
         const count = Math.max(0, before + hits.length)
+        const hitsUntilCheck = counter.hasRefund ? 0 : value - count
         // Another limit on this counter can replace a longer time left by the window's length.
-        this.#blocks.add(key, { count, highest: value, lowest, clock, endMs: startMs + Math.min(remainingMs, windowMs) })
+        this.#blocks.add(key, { count, highest: value, lowest, hitsUntilCheck, clock, endMs: startMs + Math.min(remainingMs, windowMs) })
       }
       const { windows, extendedMs } = windowsOf(hits, before, remainingMs)
       if (extendedMs !== null) await keys.touch(key, extendedMs, deadline.options)
@@ -120,7 +146,11 @@ export class SharedHits {
     } catch (error) {
       for (const { reject } of hits) reject(error)
     }
-    if (--counter.writes === 0) this.#send(counter)
-    if (counter.writes === 0 && this.#busy.get(key) === counter) this.#busy.delete(key)
+    this.#endCall(counter)
+  }
+
+  #endCall(counter: BusyCounter): void {
+    if (--counter.calls === 0) this.#send(counter)
+    if (counter.calls === 0 && this.#busy.get(counter.key) === counter) this.#busy.delete(counter.key)
   }
 }
