@@ -6,7 +6,11 @@ import type { Adapter, BroadcastOptions, Room } from 'socket.io-adapter'
 import type { SocketInstance } from './instance.js'
 import type { SocketNamespace } from './local-adapter.js'
 import { type SocketCommand, toAudience, TYPE } from './messages.js'
+import { CURRENT_FOR_MS, type RequestDelay } from './request.js'
 import type { SocketAdapter } from './types.js'
+
+/** Ends a survey although servers keep leaving. */
+const MAX_SURVEY_ROUNDS = 4
 
 const isLocal = ({ flags }: BroadcastOptions): boolean => flags?.local === true
 
@@ -86,17 +90,15 @@ class ClusterCalls {
   }
 
   async fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
-    const own: Promise<unknown[]> = this.#local.fetchSockets.call(this.#current, options)
-    if (isLocal(options)) return own
-    const others: unknown[] = []
+    const own = (): Promise<unknown[]> => this.#local.fetchSockets.call(this.#current, options)
+    if (isLocal(options)) return own()
     // As in Socket.IO's own adapters, a timeout of 0 means the default.
-    await this.#collect({ type: TYPE.fetchSockets, data: { opts: toAudience(options) } }, others, options.flags?.timeout || undefined)
-    return [...(await own), ...others]
+    return this.#survey({ type: TYPE.fetchSockets, data: { opts: toAudience(options) } }, own, options.flags?.timeout || undefined)
   }
 
   async allRooms(): Promise<Set<Room>> {
-    const found = [{ rooms: [...this.#current.rooms.keys()] }]
-    await this.#collect({ type: TYPE.fetchSockets, data: { opts: toAudience({ rooms: new Set() }), roomsOnly: true } }, found)
+    const own = async (): Promise<{ rooms: Room[] }[]> => [{ rooms: [...this.#current.rooms.keys()] }]
+    const found = await this.#survey({ type: TYPE.fetchSockets, data: { opts: toAudience({ rooms: new Set() }), roomsOnly: true } }, own)
     return new Set(found.flatMap(({ rooms }) => rooms))
   }
 
@@ -114,7 +116,18 @@ class ClusterCalls {
     void this.#instance.publish(this.#adapter, this.#instance.encode(this.#name, command))
   }
 
-  #collect(command: SocketCommand, results: unknown[], timeoutMs?: number): Promise<void> {
+  /** Reads from every server, and asks again if the responses are outdated. A slow server causes only one repeat, as it may stay slow. */
+  async #survey<Item>(command: SocketCommand, readOwn: () => Promise<Item[]>, timeoutMs?: number): Promise<Item[]> {
+    for (let round = 1; ; round++) {
+      const [startMs, own] = [performance.now(), readOwn()]
+      const others: Item[] = []
+      const delay = await this.#collect(command, others, timeoutMs)
+      if (delay === 'departure' ? round < MAX_SURVEY_ROUNDS : delay !== null && round === 1) continue
+      return [...(await (performance.now() - startMs > CURRENT_FOR_MS ? readOwn() : own)), ...others]
+    }
+  }
+
+  #collect(command: SocketCommand, results: unknown[], timeoutMs?: number): Promise<RequestDelay> {
     const message = this.#instance.encodeRequest(this.#name, command)
     return this.#instance.request(this.#adapter, message, (result) => results.push(result), timeoutMs)
   }

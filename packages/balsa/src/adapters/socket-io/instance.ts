@@ -27,7 +27,7 @@ import {
   TYPE,
 } from './messages.js'
 import { Outbox, type SendOptions } from './outbox.js'
-import { ServerRequest } from './request.js'
+import { type RequestDelay, ServerRequest } from './request.js'
 import { Roster } from './roster.js'
 
 /** Socket.IO's usual time for the acknowledgement of a server-side event. */
@@ -60,6 +60,7 @@ export class SocketInstance {
   #main: Adapter | undefined
   #link: ServerLink | null = null
   #lastRequest = 0
+  #commandsPublished = 0
   #isStoreClosing = false
 
   constructor(store: AdapterStore, beforeClose: BeforeClose, timings: Timings) {
@@ -106,6 +107,7 @@ export class SocketInstance {
 
   /** Reports a failure to the adapter, so the caller may ignore the result. */
   publish(adapter: Adapter, message: EncodedMessage, options?: SendOptions): Promise<void> {
+    this.#commandsPublished += 1
     const published = this.#outbox.publish(message, options)
     published.then(
       () => this.#warning.published(),
@@ -120,7 +122,7 @@ export class SocketInstance {
     message: EncodedRequest,
     onResult: (result: unknown) => void,
     timeoutMs = this.#timings.requestsTimeout,
-  ): Promise<void> {
+  ): Promise<RequestDelay> {
     const request = new ServerRequest(onResult)
     const fail = (error: unknown): void => request.fail(error)
     if (timeoutMs !== undefined) request.limit(timeoutMs)
@@ -153,7 +155,7 @@ export class SocketInstance {
         this.#requests.get(response.data.requestId ?? '')?.receive(senderOf(response), response)
       },
       onDeparture: (uid) => {
-        for (const request of this.#requests.values()) request.stopAwaiting(uid)
+        for (const request of this.#requests.values()) request.departed(uid)
       },
       onListingDue: () => this.#list(this.#namespaces.keys()),
       onInterrupted: (error) => {
@@ -206,11 +208,13 @@ export class SocketInstance {
   /** The function never throws. If it cannot send a response, it sends the reason. */
   #responderTo(request: SocketCommand & Envelope, adapter: Adapter | undefined): Respond {
     const { requestId } = request.data
+    const published = this.#commandsPublished
     const respond: Respond = (response) => {
       // A server of 0.6.0 would go on to await this one in a namespace where it is not listed.
       if (requestId === undefined || (request.from === undefined && !this.#listing.has(request.nsp))) return
-      const send = async (): Promise<void> =>
-        this.#outbox.publish(encodeResponse(request, requestId, this.uid, response), { isUrgent: true })
+      // What a listener has emitted must arrive before its acknowledgement.
+      const isUrgent = response.type !== TYPE.serverAck || this.#commandsPublished === published
+      const send = async (): Promise<void> => this.#outbox.publish(encodeResponse(request, requestId, this.uid, response), { isUrgent })
       send().catch((error: unknown) => {
         // A server that leaves owes no response.
         if (this.#isStoreClosing) return

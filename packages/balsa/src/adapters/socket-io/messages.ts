@@ -12,12 +12,15 @@
 import { BalsaError, messageOf } from '@balsa/raft'
 import type { BroadcastFlags, BroadcastOptions } from 'socket.io-adapter'
 import { keyOf } from '../adapter-store.js'
-import { pack, unpack } from '../binary-json.js'
+import { type ExactValue, pack, restoreExact, unpack } from '../binary-json.js'
 
 export const INSTANCES = 'instances/'
 export const COMMANDS = 'all/'
 export const RESPONSES = 'server/'
 export const ANONYMOUS = 'emitter'
+
+/** Just below the default limit on a value. */
+const MAX_EXACT_BYTES = 1_500_000
 
 export const TYPE = {
   broadcast: 3,
@@ -74,9 +77,9 @@ export interface EncodedMessage {
 }
 
 /** @throws INVALID if JSON cannot hold the value. */
-export function toJson(value: unknown): string {
+export function toJson(value: unknown, exact?: ExactValue[]): string {
   try {
-    return JSON.stringify(pack(value))
+    return JSON.stringify(pack(value, exact))
   } catch (cause) {
     throw new BalsaError('INVALID', `cannot encode the Socket.IO message: ${messageOf(cause)}`, {
       cause,
@@ -85,8 +88,25 @@ export function toJson(value: unknown): string {
   }
 }
 
-/** Only a string that starts with NUL is packed, so a message without one needs no copy. */
-export const fromJson = (json: string): unknown => (json.includes('\\u0000') ? unpack(JSON.parse(json)) : JSON.parse(json))
+/**
+ * As with the Redis adapter, what clients get and acknowledge keeps its Dates and all numbers, for parsers that can carry them. A message
+ * that would become too large goes as plain JSON, which is all that the default parser needs.
+ */
+function messageToJson(message: Envelope & { readonly type: number; readonly data: unknown }): string {
+  const exact: ExactValue[] = []
+  const json = toJson(message, message.type === TYPE.broadcast || message.type === TYPE.clientAck ? exact : undefined)
+  if (exact.length === 0) return json
+  const withExact = `${json.slice(0, -1)},"exact":${JSON.stringify(exact)}}`
+  return Buffer.byteLength(withExact) <= MAX_EXACT_BYTES ? withExact : json
+}
+
+export function fromJson(json: string): unknown {
+  const parsed = JSON.parse(json) as { readonly exact?: ExactValue[] }
+  // Only a string that starts with NUL is packed, so a message without one needs no copy.
+  const message = json.includes('\\u0000') ? (unpack(parsed) as object) : parsed
+  if (parsed.exact !== undefined) restoreExact(message, parsed.exact)
+  return message
+}
 
 /** Whether this server has encoded the command, which it can tell without parsing it. */
 export const isFrom = (json: string, uid: string): boolean => json.startsWith(`{"from":"${uid}"`)
@@ -94,12 +114,15 @@ export const isFrom = (json: string, uid: string): boolean => json.startsWith(`{
 /** `from` must be the first property, if the message has it. */
 export const encodeCommand = (message: SocketCommand & Envelope): EncodedMessage => ({
   channel: COMMANDS + keyOf(message.nsp),
-  json: toJson(message),
+  json: messageToJson(message),
 })
 
 export function encodeResponse(request: Envelope, requestId: string, from: string, { type, data }: SocketResponse): EncodedMessage {
   const uid = 'more' in data && data.more ? ANONYMOUS : from
-  return { channel: RESPONSES + senderOf(request), json: toJson({ type, data: { ...data, requestId }, nsp: request.nsp, uid, from }) }
+  return {
+    channel: RESPONSES + senderOf(request),
+    json: messageToJson({ type, data: { ...data, requestId }, nsp: request.nsp, uid, from }),
+  }
 }
 
 export const senderOf = ({ from, uid }: Envelope): string => from ?? uid

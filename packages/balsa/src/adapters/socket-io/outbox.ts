@@ -18,7 +18,7 @@ const MAX_WAITING_BYTES = 256 * MIB
 const OVERHEAD_BYTES = 1024
 
 export interface SendOptions {
-  /** Passes the writes that wait. This is for responses, whose requester's timeout is running. */
+  /** Passes a backlog of more than a window. This is for responses, whose requester's timeout is running. */
   readonly isUrgent?: boolean
   /** Called when the write is handed to the store. */
   readonly onStart?: () => void
@@ -87,10 +87,17 @@ export class Outbox {
 
   #fillWindow(): void {
     while (this.#pauses === 0 && this.#inFlight.writes < WINDOW_WRITES && this.#inFlight.bytes < WINDOW_BYTES) {
-      const next = this.#take(this.#urgent) ?? this.#take(this.#ordinary)
+      const next = this.#take(this.#nextLine)
       if (next === undefined) return
       void this.#send(next)
     }
+  }
+
+  get #nextLine(): Fifo<WaitingWrite> {
+    const [urgent, ordinary] = [this.#urgent.first, this.#ordinary.first]
+    if (urgent === undefined) return this.#ordinary
+    const hasBacklog = this.#ordinary.length > WINDOW_WRITES || this.#waitingBytes > WINDOW_BYTES
+    return ordinary === undefined || urgent.id < ordinary.id || hasBacklog ? this.#urgent : this.#ordinary
   }
 
   #take(line: Fifo<WaitingWrite>): WaitingWrite | undefined {

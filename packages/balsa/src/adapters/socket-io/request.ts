@@ -2,6 +2,12 @@
 import { BalsaError } from '@balsa/raft'
 import { type SocketResponse, TYPE } from './messages.js'
 
+/** A response that has waited this long for the others is outdated. */
+export const CURRENT_FOR_MS = 1000
+
+/** Why the first responses may no longer be true: a server left without responding, or responded late. */
+export type RequestDelay = 'departure' | 'slow server' | null
+
 interface Progress {
   /** The chunks of its sockets so far. They count only if the server lives to send the last one. */
   readonly chunks: unknown[][]
@@ -11,13 +17,15 @@ interface Progress {
 
 export class ServerRequest {
   /** Resolves when every living server has responded. */
-  readonly done: Promise<void>
+  readonly done: Promise<RequestDelay>
   readonly #onResult: (result: unknown) => void
   /** Null until the request has been published. */
   #awaited: Map<string, Progress> | null = null
   #failure: BalsaError | null = null
   #timer: NodeJS.Timeout | undefined
-  #outcome: { resolve(): void; reject(error: unknown): void } | null = null
+  #firstResponseMs: number | undefined
+  #hasDeparture = false
+  #outcome: { resolve(delay: RequestDelay): void; reject(error: unknown): void } | null = null
 
   /** `onResult` gets each socket or acknowledgement. */
   constructor(onResult: (result: unknown) => void) {
@@ -37,11 +45,15 @@ export class ServerRequest {
 
   receive(server: string, response: SocketResponse): void {
     const progress = this.#awaited?.get(server)
-    if (progress !== undefined && this.#record(progress, response)) this.stopAwaiting(server)
+    if (progress === undefined || !this.#record(progress, response)) return
+    this.#firstResponseMs ??= performance.now()
+    this.#awaited?.delete(server)
+    this.#endIfComplete()
   }
 
-  stopAwaiting(server: string): void {
-    this.#awaited?.delete(server)
+  departed(server: string): void {
+    if (this.#awaited?.delete(server) !== true) return
+    this.#hasDeparture = true
     this.#endIfComplete()
   }
 
@@ -81,7 +93,9 @@ export class ServerRequest {
   #endIfComplete(): void {
     if (this.#awaited?.size !== 0) return
     if (this.#failure !== null) return this.fail(this.#failure)
-    this.#outcome?.resolve()
+    const isSlow = performance.now() - (this.#firstResponseMs ?? Infinity) > CURRENT_FOR_MS
+    if (this.#hasDeparture) this.#outcome?.resolve('departure')
+    else this.#outcome?.resolve(isSlow ? 'slow server' : null)
     this.#end()
   }
 
