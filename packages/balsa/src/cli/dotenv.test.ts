@@ -10,18 +10,29 @@ it.each([
   ['# BALSA_SECRET=old\r\n export BALSA_SECRET = abc # new\r\nMY_BALSA_SECRET=x\r\nBALSA_SECRET_2=y', 'abc'],
   ['BALSA_SECRET=old\rBALSA_SECRET="a #c"  \r', 'a #c'],
   ["BALSA_SECRET='a$b\\c'", 'a$b\\c'],
+  ['BALSA_SECRET=two  words\t # comment', 'two  words'],
+  ['BALSA_SECRET="a"\t# comment', 'a'],
+  ['# Schlüssel\nCITY=Köln\nBALSA_SECRET=a', 'a'],
+  ['BALSA_SECRET=a\nHELP="say \\"\nBALSA_SECRET=b\n" # comment', 'a'],
+  ["BALSA_SECRET=a\nHELP='\nBALSA_SECRET=b\n'", 'a'],
+  ['# A="\nB=it\'s\nBALSA_SECRET=a\nC=its\'\n# "', 'a'],
+  ['DIR="C:\\data\\"\nBALSA_SECRET=a\nB="b"', 'a'],
 ])('reads the secret in %j', (text, secret) => {
-  expect(secretInDotenv(text)).toBe(secret)
+  expect(secretInDotenv(Buffer.from(text, 'latin1'))).toBe(secret)
 })
 
-it.each(['hid$den', '"hid$den"', 'hid#den', 'hid den', '"hidden', 'hid\\den', '', '""'])(
+it.each(['hid$den', '"hid$den"', 'hid#den', 'hidden\t# comment', 'hidé', '"hid" BALSA_SECRET=den', '"hidden', 'hid\\den', '', '""'])(
   'refuses %j by its line, without quoting it',
   (value) => {
-    const read = () => secretInDotenv(`A=1\nBALSA_SECRET=${value}\n`)
+    const read = () => secretInDotenv(Buffer.from(`A=1\nBALSA_SECRET=${value}\n`, 'latin1'))
     expect(read).toThrow(/^line 2: /)
     expect(read).not.toThrow(/hid/)
   },
 )
+
+it.each(['utf8', 'utf16le'] as const)('reads %s with a byte order mark', (encoding) => {
+  expect(secretInDotenv(Buffer.from('\ufeffBALSA_SECRET=clé\r\n', encoding))).toBe('clé')
+})
 
 it('sends nothing if --dotenv has no usable secret, even with one in the environment', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'balsa-dotenv-'))

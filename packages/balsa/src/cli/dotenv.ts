@@ -3,19 +3,37 @@
  *
  * The flag is not called `--env-file`, because Node.js acts on that one even after the script's name, and applies the file's NODE_OPTIONS.
  */
+import { isUtf8 } from 'node:buffer'
+import { decodeText } from '@balsa/host'
 
-const ASSIGNMENT = /^\s*(?:export\s+)?BALSA_SECRET\s*=(.*)$/
-/** The forms that Docker Compose, Node.js and a shell read alike. They differ on `$`, `\` and `#` outside single quotes. */
-const VALUE = /^\s*(?:'([^']*)'|"([^"$\\]*)"|([^\s'"`$\\#]*))(?:\s+#.*|\s*)$/
+const BLANK = /[^\S\n]/.source
+const NAME = /[\p{L}\p{N}_.[\]-]+/u.source
+const QUOTED = /"(?:\\[^]|[^"\\])*"|'(?:\\[^]|[^'\\])*'|`[^`]*`/.source
+const EXPORT = `${BLANK}*(?:export${BLANK}+)?`
+/**
+ * An assignment as Docker Compose reads it, or any other line. A quoted value can span lines, and another assignment can follow it. A
+ * quote that is not closed in that way ends with its line, as it does for dotenv.
+ */
+const STATEMENT = new RegExp(
+  `${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${QUOTED})(?=${BLANK}*(?:#|\\n|$)|${EXPORT}${NAME}=)|[^\\n]*)|[^\\n]+`,
+  'gu',
+)
+/** The forms that Compose, dotenv and Node.js read alike. They differ on `$`, `\` and `#` outside single quotes, and on a tab before `#`. */
+const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]*)?(?:(?<= )#.*)?)$/
 
 /** Returns the value of the last BALSA_SECRET. Throws an Error that never quotes the file, since it holds secrets. */
-export function secretInDotenv(text: string): string {
-  const lines = text.split(/\r\n|[\r\n]/)
-  const at = lines.findLastIndex((line) => ASSIGNMENT.test(line))
-  if (at < 0) throw new Error('it has no line BALSA_SECRET=...; for a file that holds only the secret, use --secret-file')
-  const value = VALUE.exec(ASSIGNMENT.exec(lines[at] ?? '')?.[1] ?? '')
-  if (value === null) throw new Error(`line ${at + 1}: programs read this value in different ways; write it as BALSA_SECRET='...'`)
-  const secret = value[1] ?? value[2] ?? value[3] ?? ''
-  if (secret === '') throw new Error(`line ${at + 1}: BALSA_SECRET is empty`)
+export function secretInDotenv(bytes: Buffer): string {
+  // Other lines may be in an encoding such as Latin-1. Text in UTF-16 has NUL bytes.
+  const isLossy = !isUtf8(bytes) && !bytes.includes(0)
+  const text = decodeText(isLossy ? Buffer.from(bytes.toString()) : bytes, 'the file')
+  const found = [...text.matchAll(STATEMENT)].findLast(([, name]) => name === 'BALSA_SECRET')
+  if (found === undefined) throw new Error('it has no line BALSA_SECRET=...; for a file that holds only the secret, use --secret-file')
+  const before = text.slice(0, found.index).split('\n')
+  const refusal = (reason: string): Error => new Error(`line ${before.length}: ${reason}`)
+  const value = found[2] === '=' && before.at(-1) === '' ? VALUE.exec(found[3] ?? '') : null
+  if (value === null) throw refusal("programs read this value in different ways; write it as BALSA_SECRET='...', on a line of its own")
+  const secret = value[1] ?? value[2] ?? value[3]?.trim() ?? ''
+  if (secret === '') throw refusal('BALSA_SECRET is empty')
+  if (isLossy && secret.includes('\ufffd')) throw refusal('BALSA_SECRET is not UTF-8 text; save the file as UTF-8')
   return secret
 }

@@ -43,7 +43,7 @@ export function memberTls({
 }
 
 function readSecret({ file, dotenv, variable }: NonNullable<CommonOptions['secret']>): DialOptions {
-  if (dotenv !== undefined) return dialWith(`--dotenv ${dotenv}`, () => secretInDotenv(readTextFileSync(dotenv)))
+  if (dotenv !== undefined) return dialWith(`--dotenv ${dotenv}`, () => secretInDotenv(readFileSync(dotenv)))
   if (file !== undefined) return dialWith('--secret-file', () => readTextFileSync(file).trim())
   if (variable) return dialWith('BALSA_SECRET', () => variable)
   throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file, or --dotenv .env")
