@@ -2,6 +2,7 @@
 /** Checks queues and schedules under faults through `connect`, on three etcd members and on `balsad`. */
 import { connect } from '../../packages/balsa/dist/index.js'
 import { survivesFaults } from '../process/job-faults.mjs'
+import { survivesInterruptedCancel } from '../support/interrupted-cancel.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { HOST, pickPorts } from '../support/ports.mjs'
 import { equal } from './checks.mjs'
@@ -71,6 +72,7 @@ async function features(endpoints) {
     await until(isDrained, { what: 'the retry' })
     equal([runs.length, runs.filter((n) => Number(n) % 2 === 1)], [304, numbers.filter((n) => n % 2 === 1)])
     await keyedJobs(store)
+    await survivesInterruptedCancel(store, store)
   } finally {
     await store.close()
   }

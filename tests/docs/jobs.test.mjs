@@ -15,7 +15,8 @@ async function runForADay(code) {
   const calls = []
   const record = (/** @type {unknown} */ first) => calls.push(first)
   const process = new EventEmitter()
-  await evaluate(code, { store, process, send: record, report: record, encode: record })
+  const server = { close: (/** @type {() => void} */ closed) => closed() }
+  await evaluate(code, { store, process, server, send: record, report: record, encode: record })
   await store.queue('video').add('film')
   await store.advance(86_400_000)
   const credits = (await store.get('credits/ann'))?.text()

@@ -41,8 +41,10 @@ const unsupported = (what: string): never => {
   throw new Error(`The console cannot send ${what}.`)
 }
 
+const OPERATORS = { '=': 'EQUAL', '!=': 'NOT_EQUAL', '<': 'LESS', '>': 'GREATER' } as const
+
 function compareOf(condition: Condition): object {
-  const common = { ...rangeOf(condition.key), result: condition.is === undefined ? 'EQUAL' : unsupported(`the operator ${condition.is}`) }
+  const common = { ...rangeOf(condition.key), result: OPERATORS[condition.is ?? '='] }
   if ('value' in condition) return { ...common, target: 'VALUE', value: encode(condition.value) }
   if ('modRevision' in condition) return { ...common, target: 'MOD', mod_revision: condition.modRevision }
   return 'createRevision' in condition

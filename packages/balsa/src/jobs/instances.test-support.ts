@@ -1,6 +1,16 @@
 /** Application instances on a simulated cluster of three members, in virtual time, with the production calendar. */
-import { AppInstance, exactSettle, KvMembers, SimStreams, World } from '@balsa/sim/internal'
+import type { Transaction, TransactionResult } from '@balsa/kv'
+import { AppInstance, exactSettle, KvMembers, SimStreams, World, type WorldOptions } from '@balsa/sim/internal'
 import { NODE_JOB_PORTS } from './job-ports.js'
+
+/** Passes each transaction of the instance through `intercept`, which sends it by calling `send`. */
+export function interceptTransactions(
+  { store }: AppInstance,
+  intercept: (send: () => Promise<TransactionResult>, request: Transaction) => Promise<TransactionResult>,
+): void {
+  const transaction = store.transaction.bind(store)
+  Object.assign(store, { transaction: (...given: Parameters<typeof transaction>) => intercept(() => transaction(...given), given[0]) })
+}
 
 export class Deployment {
   readonly world: World
@@ -9,7 +19,7 @@ export class Deployment {
   readonly #startMs: number
   #instances = 0
 
-  constructor(start = '2027-01-01T00:00:00Z', size = 3) {
+  constructor(start = '2027-01-01T00:00:00Z', size = 3, options: Partial<WorldOptions> = {}) {
     this.#startMs = Date.parse(start)
     const settle = exactSettle(globalThis)
     this.world = new World({
@@ -28,6 +38,7 @@ export class Deployment {
       service: (life) => members.serviceOf(life),
       observers: [],
       ...(settle === undefined ? {} : { settle }),
+      ...options,
     })
     this.#streams = new SimStreams(this.world.scheduler, this.world.random.fork(), this.world.coverage)
     const members: KvMembers = new KvMembers({
@@ -35,7 +46,7 @@ export class Deployment {
       requestTimeoutMs: 5000,
       forwarding: 'fallback',
       startsOld: false,
-      machine: () => ({}),
+      machine: ({ backend }) => (backend === null ? {} : { backend }),
       opened: () => undefined,
       endsSilently: () => false,
     })

@@ -126,20 +126,23 @@ it("with missed: skip, a tick does not begin if its run has ended while it asked
 })
 
 it.each([
-  ['its claim', /working\//],
-  ['the write that frees the key', /pending\//],
-])('a job keeps its coalesce key if its worker closes during %s', async (_, keys) => {
+  ['its claim', /working\//, false],
+  ['the write that records its start', /pending\//, true],
+])('a job has its coalesce key until its start is recorded: its worker closes during %s', async (_, keys, added) => {
   const deployment = new Deployment()
   const instance = deployment.start()
   const queue = instance.store.queue<number>('q')
-  const { id } = await deployment.done(queue.add(1, { coalesce: 'k' }))
+  await deployment.done(queue.add(1, { coalesce: 'k' }))
   holdResponses(instance, keys, () => instance.sleep(1000))
   const started: number[] = []
   const worker = queue.work(({ data }) => started.push(data), QUIET)
   await deployment.pass(500)
   await deployment.done(worker.close())
   expect(started).toEqual([])
-  expect(await deployment.done(queue.add(2, { coalesce: 'k' }))).toMatchObject({ id, added: false })
+  expect(await deployment.done(queue.add(2, { coalesce: 'k' }))).toMatchObject({ added })
+  queue.work(({ data }) => started.push(data), QUIET)
+  await deployment.pass(20_000)
+  expect(started).toEqual(added ? [1, 2] : [1])
 })
 
 it.each(['has run before', 'has lost it to a later job'])('a job that is handed back takes no coalesce key if it %s', async (history) => {

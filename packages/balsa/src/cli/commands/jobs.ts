@@ -23,7 +23,7 @@ const timeText = (timeMs: number | null | undefined): string => {
 const namespaceOf = ({ namespace }: JobFlags): KeyPrefix | null => (namespace === undefined ? null : new KeyPrefix(namespace))
 
 const withTransact = <T>(options: CommonOptions, work: (transact: Transact) => Promise<T>): Promise<T> =>
-  withStore(options, (store) => work((transaction) => store.transaction(transaction)))
+  withStore(options, (store) => work((transaction, marks) => store.transaction(transaction, marks)))
 
 function withQueue<T>(name: string, flags: JobFlags, options: CommonOptions, work: (queue: QueueManager) => Promise<T>): Promise<T> {
   if (name === '' || name.includes('/')) throw new UsageError('the name of a queue is not empty and has no slash; see --namespace')

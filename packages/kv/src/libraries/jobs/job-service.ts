@@ -6,7 +6,7 @@ import { BalsaError } from '@balsa/raft'
 import { checkCall } from '../../api/calls/call-options.js'
 import { invalid } from '../../api/calls/selection.js'
 import { settledWithin } from '../../api/calls/waiting.js'
-import { Budget, type ConvenienceEnvironment } from '../../api/calls/budget.js'
+import { Budget, type MultiStepEnvironment } from '../../api/calls/budget.js'
 import { absolute, type KeyPrefix } from '../../api/views/key-prefix.js'
 import type { CallOptions } from '../../api/store-types.js'
 import { Additions } from './additions.js'
@@ -37,7 +37,7 @@ export class JobService {
   #isClosed = false
   #hasSeenThirdArgument = false
 
-  constructor(environment: ConvenienceEnvironment, ports: JobPorts = {}) {
+  constructor(environment: MultiStepEnvironment, ports: JobPorts = {}) {
     this.#environment = new JobEnvironment(environment, ports)
     this.#order = new QueueOrder(environment.clock)
     this.#additions = new Additions(this.#environment, this.#order, ({ id }) => this.#workers.get(id) ?? [])
@@ -93,7 +93,7 @@ export class JobService {
       work: (manager: KeyedManager) => Promise<Result>,
     ): Promise<Result> => {
       checkCall('transaction', call)
-      const transact: Transact = (transaction) => environment.store.transaction(transaction, call)
+      const transact: Transact = (transaction, marks) => environment.store.transaction(transaction, { ...call, ...marks })
       return await this.#order.run(layout, what, new Budget(environment, 'queue', call).limits(), ({ afterKeysOf }) =>
         work(new KeyedManager(transact, layout, () => environment.wallMs(), afterKeysOf)),
       )

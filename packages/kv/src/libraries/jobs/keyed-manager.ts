@@ -1,5 +1,6 @@
+import { hasCode } from '../../api/calls/budget.js'
 import { invalid } from '../../api/calls/selection.js'
-import type { Condition, KeyValue, Operation, OperationResult } from '../../api/store-types.js'
+import type { Condition, KeyValue, OperationResult } from '../../api/store-types.js'
 import {
   entriesIn,
   groupOf,
@@ -13,7 +14,7 @@ import {
   succeeded,
 } from './layout.js'
 import { type Found, QueueManager } from './manage.js'
-import { addJob, freeKey, ifHeld, type NewJob, takeKeys } from './moves.js'
+import { addJob, freeKey, type NewJob, takeKeys } from './moves.js'
 import type { JobInfo, JobKey } from './types.js'
 
 interface Replaced extends Found {
@@ -72,7 +73,7 @@ export class KeyedManager extends QueueManager {
   async replace(job: NewJob, kind: KeyKind, key: string): Promise<void> {
     const layout = this.layout
     const paths = holderPaths(job.record)
-    for (;;) {
+    for (let tries = 0; ; tries++) {
       const holders = await Promise.all(paths.map((path) => this.readOne(layout.read(path))))
       const holderIds = [...new Set(holders.flatMap((holder) => holder?.text() ?? []))]
       const earlier = kind === 'once' ? await this.#withOnceKey(key, holderIds) : await this.#withCoalesceKey(key, holderIds)
@@ -81,12 +82,12 @@ export class KeyedManager extends QueueManager {
         ...paths.map((path, at) => layout.unchanged(path, holders[at]?.modRevision ?? 0)),
         ...earlier.flatMap(({ isWaiting }) => isWaiting ?? []),
       ]
-      const success = [
-        ...takeKeys(layout, job),
-        ...earlier.flatMap((found) => this.removal(found, paths)),
-        ...(await this.#wakesFor(job, earlier)),
-      ]
-      if (!(await this.transact({ compare, success })).succeeded) continue
+      const success = [...takeKeys(layout, job), ...earlier.flatMap((found) => this.removal(found, paths))]
+      const isReplaced = await this.remove({ removed: earlier, added: job, compare, success }, tries).catch(async (error: unknown) => {
+        if (!hasCode(error, 'TOO_MANY_OPERATIONS')) throw error
+        return (await this.transact({ compare, success })).succeeded
+      })
+      if (!isReplaced) continue
       for (const found of earlier) await this.tidy(found)
       for (const { id } of later) await super.cancel(id)
       return
@@ -106,22 +107,11 @@ export class KeyedManager extends QueueManager {
       const found = await this.find(id)
       if (found === null) continue
       // A job cannot start while it holds the key, even if a worker has claimed it.
-      const [held] = holderIds.includes(id) ? [] : await this.tokens(id, found.record)
+      const [held] = holderIds.includes(id) ? [] : (await this.lineOf(id, found.record)).tokens
       if (held?.token.worker !== undefined && (await this.firstJob(held)) === id) continue
       replaced.push(held?.token.job === id ? { ...found, isWaiting: this.layout.unchanged(held.path, held.revision) } : found)
     }
     return replaced
-  }
-
-  /** The new job may inherit the token of its line. Waking it at once keeps it from waiting for the old time if this process dies. */
-  async #wakesFor(job: NewJob, replaced: readonly Found[]): Promise<Operation[]> {
-    const inLine = replaced.filter(({ id }) => groupOf(id) !== '' && groupOf(id) === groupOf(job.id))
-    const [newest] = inLine
-    if (newest === undefined) return []
-    return (await this.tokens(newest.id, newest.record)).map((held) => {
-      const { id } = inLine.find((found) => found.id === held.token.job) ?? newest
-      return ifHeld(this.layout, held, this.wake(held, id, held.token.priority))
-    })
   }
 
   /** Yields the ids that a selector may name. Until `isFound`, it looks for new ones, because a job may have been replaced meanwhile. */

@@ -1,7 +1,21 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
+import { BalsaError } from '@balsa/raft'
+import { hasCode } from '../../api/calls/budget.js'
+import { HAS_FALLBACK } from '../../api/calls/option-symbols.js'
 import { invalid } from '../../api/calls/selection.js'
 import type { KeyPrefix } from '../../api/views/key-prefix.js'
-import type { BytesLike, KeyValue, Operation, OperationResult, Selection, Transaction, TransactionOutcome } from '../../api/store-types.js'
+import type {
+  BytesLike,
+  CallOptions,
+  Condition,
+  KeyValue,
+  Operation,
+  OperationResult,
+  Selection,
+  Transaction,
+  TransactionOutcome,
+} from '../../api/store-types.js'
+import { isFinal, isTransient } from './environment.js'
 import { deadInfo, infoOf } from './job-info.js'
 import {
   type DeadRecord,
@@ -22,23 +36,12 @@ import {
   type TokenEntry,
   withOnceGuard,
 } from './layout.js'
-import {
-  dropIfEmpty,
-  dropToken,
-  enqueue,
-  firstIdIn,
-  freeKey,
-  ifHeld,
-  indexJob,
-  park,
-  readFirst,
-  restoreGuard,
-  unindexJob,
-} from './moves.js'
+import { enqueue, firstIdIn, freeKey, ifHeld, indexJob, type NewJob, readFirst, restoreGuard, unindexJob } from './moves.js'
 import { FIRST_KEYS, lastStarted, overdueSince } from './oldest.js'
+import { dropOr, type LineTokens, notify, type Pointer, unlessPostponed, waitsFor, wake, wasPostponed } from './release.js'
 import type { JobInfo, QueueCounts } from './types.js'
 
-export type Transact = (transaction: Transaction) => Promise<TransactionOutcome>
+export type Transact = (transaction: Transaction, options?: CallOptions) => Promise<TransactionOutcome>
 
 /** Awaited between reading a job and cancelling or retrying it. */
 type BeforeChange = (record: JobRecord) => Promise<void>
@@ -53,7 +56,26 @@ export interface QueueSummary extends QueueCounts {
 export interface Found {
   readonly id: string
   readonly record: JobRecord
+  /** The mod revision of its `job/` key, or 0 for a dead letter. */
+  readonly revision: number
 }
+
+/** A transaction that removes jobs, without what it does to their tokens. */
+interface Removal {
+  readonly removed: readonly Found[]
+  readonly compare: readonly Condition[]
+  readonly success: readonly Operation[]
+  /** The job that it adds. */
+  readonly added?: NewJob
+}
+
+/** A token that has moved to a time this near does not stop a removal. It doubles with each try, so fast retries cannot outrun one. */
+const HORIZON_MS = 250
+
+const WITH_FALLBACK: CallOptions & { readonly [HAS_FALLBACK]: true } = { [HAS_FALLBACK]: true }
+
+const isForLackOfSpace = (error: unknown): boolean =>
+  error instanceof BalsaError && (error.code === 'NO_SPACE' || isForLackOfSpace(error.cause))
 
 /** How many jobs a listing reads at once. Each takes its own request, because a single payload can fill a response. */
 const READS_AT_ONCE = 16
@@ -105,7 +127,7 @@ export class QueueManager {
     if (dead !== undefined) return deadInfo(id, recordOf<DeadRecord>(dead))
     if (job === undefined) return null
     const record = recordOf<JobRecord>(job)
-    const [held] = await this.tokens(id, record)
+    const [held] = (await this.lineOf(id, record)).tokens
     return infoOf(id, record, held !== undefined && (await this.firstJob(held)) === id ? held.token : {})
   }
 
@@ -156,12 +178,83 @@ export class QueueManager {
   }
 
   async cancel(id: string): Promise<boolean> {
-    const found = await this.find(checkId(id))
-    if (found === null) return false
-    await this.#beforeChange?.(found.record)
-    const isCancelled = await this.#remove(found)
-    await this.tidy(found)
-    return isCancelled
+    for (let tries = 0; ; tries++) {
+      const found = await this.find(checkId(id))
+      if (found === null) {
+        // A full store or an earlier release may have removed the job without waking its line.
+        if (groupOf(id) !== '') await this.tidy({ id, record: null })
+        return false
+      }
+      await this.#beforeChange?.(found.record)
+      if (!(await this.#tryToCancel(found, tries))) continue
+      await this.tidy(found)
+      return true
+    }
+  }
+
+  /** Returns false if it must be tried again. If the job has completed meanwhile, its `once` key stays. */
+  async #tryToCancel(found: Found, tries: number): Promise<boolean> {
+    const exists: Condition = { key: this.layout.key(`${found.revision === 0 ? 'dead' : 'job'}/${found.id}`), is: '>', modRevision: 0 }
+    const deletion = { compare: [exists], success: this.removal(found, []) }
+    try {
+      return await this.remove({ removed: [found], ...deletion }, tries, WITH_FALLBACK)
+    } catch (error) {
+      if (isFinal(error) || (isTransient(error) && !isForLackOfSpace(error))) throw error
+      // A store that is full, or that allows few operations, still accepts the deletion alone.
+      const tokens = isForLackOfSpace(error) ? (await this.lineOf(found.id, found.record)).tokens : []
+      const drops = tokens.filter((held) => waitsFor(held, found.id)).map((held) => dropOr(this.layout, held, found.id, []))
+      const { succeeded } = await this.transact({ ...deletion, success: [...deletion.success, ...drops] })
+      // etcd may apply a write for which it reports a lack of space.
+      return succeeded || hasCode(error, 'OUTCOME_UNKNOWN')
+    }
+  }
+
+  /** Removes jobs and releases their tokens in one transaction (see release.ts). Returns false if it must be tried again. */
+  protected async remove(removal: Removal, tries: number, options?: CallOptions): Promise<boolean> {
+    const layout = this.layout
+    const compare = [...removal.compare, ...removal.removed.map(({ id, revision }) => layout.unchanged(`job/${id}`, revision))]
+    const pointers = new Map<string, Pointer>()
+    // By path, because jobs can share a token or a worker, and a transaction may write a key only once.
+    const moves = new Map<string, Operation>()
+    for (const found of removal.removed.filter(({ revision }) => revision !== 0)) {
+      const { tokens, pointer } = await this.lineOf(found.id, found.record)
+      if (pointer !== undefined && !pointers.has(pointer.path)) pointers.set(pointer.path, pointer)
+      for (const held of tokens) {
+        const { worker } = held.token
+        if (worker !== undefined) moves.set(`worker/${worker}`, notify(layout, worker, found.id))
+        if (!waitsFor(held, found.id)) continue
+        const nextId = await this.#firstAfter(removal, held)
+        // Only the priority depends on the next job, which is not worth chasing in a busy line.
+        if (nextId !== undefined && tries === 0) compare.push({ key: layout.key(`job/${nextId}`), is: '>', modRevision: 0 })
+        moves.set(`line/${held.name}`, this.#release(held, found, nextId, removal.added))
+      }
+    }
+    const horizonMs = this.#wallMs() + HORIZON_MS * 2 ** tries
+    const success = unlessPostponed(layout, [...pointers.values()], horizonMs, [...removal.success, ...moves.values()])
+    const { succeeded, results } = await this.transact({ compare, success }, options)
+    return succeeded && !wasPostponed(results, pointers.size)
+  }
+
+  /** Returns the first job of the token's line that the removal leaves. Undefined if there is none, or the line is too long to sort. */
+  async #firstAfter({ removed }: Removal, { name }: TokenEntry): Promise<string | undefined> {
+    if (groupOf(name) === '') return undefined
+    try {
+      const [firsts] = await this.#read(readFirst(this.layout, groupOf(name), removed.length + 1))
+      const ids = entriesIn(firsts).map(({ key }) => lastPart(this.layout.pathOf(key)))
+      return ids.find((id) => removed.every((found) => found.id !== id))
+    } catch (error) {
+      if (hasCode(error, 'TOO_LARGE')) return undefined
+      throw error
+    }
+  }
+
+  /** Returns an operation that passes a waiting token from a job that is being removed to the next one, or drops it. */
+  #release(held: TokenEntry, { id, record }: Found, nextId: string | undefined, added: NewJob | undefined): Operation {
+    const layout = this.layout
+    // The added job finds this token in place and creates none, but the check for an empty line would not see that job.
+    const heirId = added !== undefined && groupOf(id) !== '' && groupOf(added.id) === groupOf(id) ? added.id : undefined
+    const moves = wake(layout, held, priorityAfter(id, record, nextId ?? heirId ?? id), this.#wallMs())
+    return heirId === undefined ? dropOr(layout, held, id, moves) : ifHeld(layout, held, moves)
   }
 
   /** Returns the ids at the end of the paths under a prefix, oldest first. */
@@ -176,7 +269,8 @@ export class QueueManager {
     const [entry] = (await this.#read(layout.read(`job/${id}`), layout.read(`dead/${id}`))).flatMap(entriesIn)
     if (entry === undefined) return null
     const record = recordOf<JobRecord>(entry) ?? { addedMs: 0 }
-    if (record.once !== undefined) return { id, record }
+    const revision = layout.pathOf(entry.key).startsWith('job/') ? entry.modRevision : 0
+    if (record.once !== undefined) return { id, record, revision }
     // 0.4.0 did not record a job's `once` key. It was written in the same revision as the job.
     const { createRevision } = entry
     const [holders] = await this.#read({
@@ -186,13 +280,7 @@ export class QueueManager {
       maxModRevision: createRevision,
     })
     const holder = entriesIn(holders).find((each) => each.text() === id)
-    return { id, record: { ...record, once: holder && layout.pathOf(holder.key).slice('once/'.length) } }
-  }
-
-  /** Returns false if the job has completed meanwhile. Its `once` key must then stay. */
-  async #remove(found: Found): Promise<boolean> {
-    const isGone = ['job', 'dead'].map((kind) => this.layout.unchanged(`${kind}/${found.id}`, 0))
-    return !(await this.transact({ compare: isGone, failure: this.removal(found, []) })).succeeded
+    return { id, revision, record: { ...record, once: holder && layout.pathOf(holder.key).slice('once/'.length) } }
   }
 
   /** Returns operations that delete a job and free its de-duplication keys, except those at the paths `kept`. */
@@ -202,43 +290,40 @@ export class QueueManager {
     return [layout.delete(`job/${id}`), layout.delete(`dead/${id}`), ...unindexJob(layout, id, record), ...freed]
   }
 
-  /** Cleans up after a removed job: notifies the worker that may be running it, and drops or wakes the tokens that wait for it. */
-  protected async tidy({ id, record }: Found): Promise<void> {
+  /**
+   * Catches up with what has changed beside a removal: notifies a worker that has claimed the token since, drops the token of a line that is
+   * empty now, and corrects its priority. Workers get by without it, so it never rejects. `record` is null if the job was gone before.
+   */
+  protected async tidy({ id, record }: { readonly id: string; readonly record: JobRecord | null }): Promise<void> {
     const layout = this.layout
     const tidy = async (held: TokenEntry): Promise<Operation> => {
-      const { worker } = held.token
-      if (worker !== undefined) return { type: 'put', key: layout.key(`worker/${worker}`), value: id, lease: 'keep' }
-      if (groupOf(id) === '') return ifHeld(layout, held, dropToken(layout, held))
-      return ifHeld(layout, held, [dropIfEmpty(layout, held, null, this.wake(held, id, await this.#firstPriority(held, { id, record })))])
+      const { worker, job = id } = held.token
+      if (worker !== undefined) return notify(layout, worker, id)
+      const moves = job === id ? wake(layout, held, await this.#firstPriority(held, id, record), this.#wallMs()) : []
+      return dropOr(layout, held, null, moves)
     }
-    // Ignore errors: the job is already deleted, so its worker cannot commit it, and workers drop tokens that have no job.
-    const tokens = await this.tokens(id, record).catch(() => [])
-    await Promise.allSettled(tokens.map(async (held) => this.transact({ success: [await tidy(held)] })))
+    const { tokens } = await this.lineOf(id, record).catch(() => ({ tokens: [] }))
+    const affected = record === null ? tokens.filter((held) => waitsFor(held, id) && held.path.startsWith('todo/at/')) : tokens
+    await Promise.allSettled(affected.map(async (held) => this.transact({ success: [await tidy(held)] })))
   }
 
   /** Returns the priority with which a line waits after the removal of one of its jobs. */
-  async #firstPriority(held: TokenEntry, { id, record }: Found): Promise<number | undefined> {
+  async #firstPriority(held: TokenEntry, id: string, record: JobRecord | null): Promise<number | undefined> {
     const { priority } = held.token
-    const mayHaveBeenFirst = priority === record.priority
-    return mayHaveBeenFirst ? priorityAfter(id, record, (await this.firstJob(held)) ?? id) : priority
+    const mayHaveBeenFirst = record === null || priority === record.priority
+    return mayHaveBeenFirst ? priorityAfter(id, record ?? { addedMs: 0 }, (await this.firstJob(held)) ?? id) : priority
   }
 
-  /** Returns operations that make a line's token due at once with `priority`, if it may be waiting for the removed job `id`. */
-  protected wake(held: TokenEntry, id: string, priority: number | undefined): Operation[] {
-    const { job = id, after, worker } = held.token
-    const isOutdated = job === id && worker === undefined && (held.path.startsWith('todo/at/') || priority !== held.token.priority)
-    return isOutdated ? park(this.layout, held, { after, priority }, this.#wallMs()) : []
-  }
-
-  /** Finds the valid token of the job's line, and then a surplus one that the job has created. A token that moves meanwhile is left out. */
-  protected async tokens(id: string, record: JobRecord | null): Promise<TokenEntry[]> {
+  protected async lineOf(id: string, record: JobRecord | null): Promise<LineTokens> {
     const layout = this.layout
     const valid: Operation[] = groupOf(id) === '' ? [] : [{ type: 'range', key: layout.under(`line/${groupOf(id)}`), limit: 1 }]
     const pointers = (await this.#read(...valid, layout.read(`line/${id}`))).flatMap(entriesIn)
     const places = new Map(pointers.map((pointer) => [lastPart(layout.pathOf(pointer.key)), pointer.text()]))
     if (places.size === 0) places.set(id, firstPlaceOf(record ?? { addedMs: 0 }))
     const reads = [...places].flatMap(([name, place]) => [layout.read(`working/${name}`), layout.read(`todo/${place}/${name}`)])
-    return (await this.#read(...reads)).flatMap(entriesIn).map((entry) => layout.tokenOf(entry))
+    const tokens = (await this.#read(...reads)).flatMap(entriesIn).map((entry) => layout.tokenOf(entry))
+    const [first] = groupOf(id) === '' ? [] : pointers
+    return { tokens, pointer: first && { path: layout.pathOf(first.key), revision: first.modRevision } }
   }
 
   protected async firstJob({ name }: TokenEntry): Promise<string | null> {

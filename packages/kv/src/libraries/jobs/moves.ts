@@ -87,14 +87,6 @@ export function stopCoalescing(layout: Layout, id: string, record: JobRecord): O
   return coalesce === undefined ? [] : [freeKey(layout, holderPath('coalesce', coalesce), id)]
 }
 
-/** Undoes `stopCoalescing`, unless a later job has taken the key. */
-export function resumeCoalescing(layout: Layout, id: string, record: JobRecord): Operation[] {
-  const coalesce = coalesceOf(record)
-  if (coalesce === undefined) return []
-  const path = holderPath('coalesce', coalesce)
-  return [when([layout.unchanged(path, 0)], [layout.put(path, id)])]
-}
-
 export const dropGuard = (layout: Layout, id: string, { once }: JobRecord): Operation[] =>
   typeof once === 'string' ? [freeKey(layout, guardPath(once), id)] : []
 
@@ -139,12 +131,12 @@ export function park(layout: Layout, held: TokenEntry, token: Token, nowMs: numb
   return [...move(layout, held, next.path, next.token), layout.put(`line/${held.name}`, placeOf(nowMs, dueMs, token.priority))]
 }
 
-/** Returns an operation that finds the first job of a line. The store scans the line's keys for it. */
-export const readFirst = (layout: Layout, group: string): Operation => ({
+/** Returns an operation that finds the first jobs of a line. The store scans the line's keys for it. */
+export const readFirst = (layout: Layout, group: string, limit = 1): Operation => ({
   type: 'range',
   key: layout.under(`job/${group}`),
   sortBy: 'createRevision',
-  limit: 1,
+  limit,
   keysOnly: true,
 })
 

@@ -24,18 +24,7 @@ import {
   type TokenEntry,
   when,
 } from './layout.js'
-import {
-  dropGuard,
-  dropIfEmpty,
-  dropToken,
-  ifHeld,
-  park,
-  putsKey,
-  restoreGuard,
-  resumeCoalescing,
-  stopCoalescing,
-  unindexJob,
-} from './moves.js'
+import { dropGuard, dropIfEmpty, dropToken, ifHeld, park, putsKey, restoreGuard, stopCoalescing, unindexJob } from './moves.js'
 import { checkJobCall, defaultBackoffMs, type Policy } from './options.js'
 import { describe, type Reporter } from './reporter.js'
 import type { Job } from './types.js'
@@ -125,6 +114,10 @@ export class Run {
     return this.#commit !== null || this.#isCommitted || this.#isOver ? null : (this.#job?.id ?? null)
   }
 
+  get isInterrupted(): boolean {
+    return this.#interruption !== null
+  }
+
   get #mayStart(): boolean {
     return this.#interruption === null && this.#context.mayStart(this.held)
   }
@@ -155,15 +148,14 @@ export class Run {
     const token: Token = Object.assign({}, stored, { job: job.id })
     const settingAside = this.#setAsideIfNotRunnable(job, token)
     if (settingAside !== null) return settingAside
-    let restoreKey: Operation[] = []
-    if (coalesceOf(job.record) !== undefined && this.#mayStart) {
+    if (!this.#mayStart) return this.#park(job, stored)
+    if (coalesceOf(job.record) !== undefined) {
       const start = when(this.#isHeld(job), stopCoalescing(layout, job.id, job.record))
       const { result } = await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })
       if (!succeeded(result)) return void (await this.#finish(job))
-      const hasFreedKey = succeeded(resultsIn(result)[0])
-      if (hasFreedKey) restoreKey = [when([isStored(layout, job)], resumeCoalescing(layout, job.id, job.record))]
+      // The store has recorded the job's start, so it counts as begun even if its handler is not called now.
+      if (!this.#mayStart) return this.#park(job, token)
     }
-    if (!this.#mayStart) return this.#park(job, stored, undefined, restoreKey)
     await this.#record(job, token, await this.#handle(job, token))
     if (this.#correction === null) return
     this.#onIdle()
@@ -302,15 +294,15 @@ export class Run {
     }
   }
 
-  /** Requeues the token, and writes `others` in the same transaction. */
-  async #park(job: HeadJob, counts: Token, dueMs?: number, others: readonly Operation[] = []): Promise<void> {
+  /** Requeues the token. */
+  async #park(job: HeadJob, counts: Token, dueMs?: number): Promise<void> {
     const { layout, environment } = this.#context
     const token = { ...counts, priority: job.record.priority }
     const at = (timeMs?: number): Operation[] => park(layout, this.held, token, environment.wallMs(), timeMs)
     // If the job has just been cancelled, its delay must not hold back the rest of its line.
     const holdsBack = dueMs !== undefined && groupOf(job.id) !== ''
     const moves = holdsBack ? [when([isStored(layout, job)], at(dueMs), at())] : at(dueMs)
-    await this.#settle([...moves, ...others], { token, dueMs })
+    await this.#settle(moves, { token, dueMs })
   }
 
   async #markDead(job: HeadJob, token: Token, error: unknown): Promise<void> {

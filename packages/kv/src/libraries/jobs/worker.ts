@@ -6,6 +6,7 @@ import type { BatchResult } from './batcher.js'
 import { type JobEnvironment, MAX_BACKOFF_MS } from './environment.js'
 import { afterJob } from './handover.js'
 import { type HeadJob, Heads } from './heads.js'
+import { JobCheck } from './job-check.js'
 import {
   entriesIn,
   firstPlaceOf,
@@ -85,6 +86,7 @@ export class QueueWorker implements Worker {
   readonly #presence: Presence
   readonly #halt = new AbortController()
   readonly #runs = new Set<Run>()
+  readonly #jobCheck: JobCheck
   readonly #claims = new Set<Promise<void>>()
   /** Tokens to claim or run later, by path. Either the store was too full to requeue them, or their claim failed and must be retried. */
   readonly #kept = new Map<string, Candidate>()
@@ -119,6 +121,7 @@ export class QueueWorker implements Worker {
       keep: (held, dueMs) => this.#keep(held, dueMs),
       proceed: (held, job, removal) => this.#proceed(held, job, removal),
     }
+    this.#jobCheck = new JobCheck(this.#context, this.#runs)
     this.#presence = new Presence(environment, {
       layout,
       path: `worker/${this.#id}`,
@@ -269,6 +272,8 @@ export class QueueWorker implements Worker {
     await Promise.all(this.#claims)
     await view.load()
     if (this.#presence.isRegistered !== null && !view.workers.includes(this.#id)) return this.#presence.lose()
+    // The view's watch brings only the notices of later cancellations.
+    void this.#jobCheck.now()
     await evictPredecessors(this.#context, view.workers)
     this.#recoverFromMs = Math.min(this.#recoverFromMs, clock.now() + RETURN_MS)
     const waitMs = this.#recoverFromMs - clock.now()
@@ -500,6 +505,7 @@ export class QueueWorker implements Worker {
     }
     const run = new Run(this.#context, held, onIdle)
     this.#runs.add(run)
+    this.#jobCheck.schedule()
     // If the lease ended before the claim's response came, another worker may have the token. A new lease does not bring it back.
     if (!isStoreFull && losses !== this.#losses) run.interrupt('outage', lostLease())
     const end = (): void => {
