@@ -98,6 +98,8 @@ export const CHECKS = {
     'job-once': ['J2', 'The writes that a job commits take effect once'],
     'job-order': ['J3', "A group's jobs commit in the order in which they were added"],
     'job-exclusive': ['J4', 'A job or group has one live run at a time, and a queue no more than its limit'],
+    'job-due': ['J25', 'No job waits for one that has been cancelled or replaced'],
+    'job-abort': ['J26', 'The run of a cancelled or replaced job is aborted'],
     'job-key': ['J13', 'Jobs with one `coalesce` key commit in order, the last replacement runs, and `cancel` frees a `once` key'],
     'job-condition': ['J14', 'Conditional commits lose no update'],
     'job-event': ['J15', '`onComplete` reports a job at most once'],

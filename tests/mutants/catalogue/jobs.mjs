@@ -156,4 +156,25 @@ export const jobs = [
     patches: [['kv/libraries/jobs/layout', "[guardPath(once), holderPath('once', once)]", "[holderPath('once', once)]"]],
     tests: FEATURES,
   },
+  {
+    key: 'J25',
+    title: 'cancel wakes a group only after it has deleted the job',
+    patches: [['kv/libraries/jobs/manage', 'if (!waitsFor(held, found.id))', 'if (true)']],
+    swarm,
+  },
+  {
+    key: 'J26',
+    title: 'a worker learns of a cancellation only from a write after the deletion',
+    patches: [
+      ['kv/libraries/jobs/manage', 'moves.set(`worker/${worker}`, notify(layout, worker, found.id))', 'void 0'],
+      ['kv/libraries/jobs/job-check', 'id === null || run.isInterrupted', 'true'],
+    ],
+    swarm,
+  },
+  {
+    key: 'J27',
+    title: 'cancel deletes a job whose token has just been postponed',
+    patches: [['kv/libraries/jobs/manage', 'HORIZON_MS = 250', 'HORIZON_MS = Infinity']],
+    tests: ['packages/balsa/src/jobs/cancel.test.ts'],
+  },
 ]

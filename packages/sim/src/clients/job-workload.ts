@@ -9,6 +9,7 @@ import type { World } from '../world/world.js'
 import { AppInstance } from './app-instance.js'
 import { restartDrill } from './job-restart.js'
 import { KeyedJobs } from './keyed-jobs.js'
+import { ManagedJobs } from './managed-jobs.js'
 
 interface Payload {
   readonly n: number
@@ -75,7 +76,8 @@ export class JobWorkload {
   /** The jobs whose add call is still pending, each with the instance that made the call. */
   readonly #adding = new Map<number, AppInstance>()
   readonly #keyed: KeyedJobs
-  /** The instances that may still add keyed jobs. */
+  readonly #managed: ManagedJobs
+  /** The instances that may still add keyed or managed jobs. */
   readonly #producing = new Set<AppInstance>()
   #lives = 0
   #isRunning = true
@@ -87,6 +89,7 @@ export class JobWorkload {
     this.#limit = this.#random.pick([2, 4, Infinity, Infinity])
     this.#hasFastClock = seed % 3 === 0
     this.#keyed = new KeyedJobs(world)
+    this.#managed = new ManagedJobs(world)
   }
 
   start(): void {
@@ -154,6 +157,7 @@ export class JobWorkload {
     await Promise.all(this.#instances.map(async (instance) => this.#schedules.get(instance)?.close()))
     // Wait for pending add calls first, because they could refill an empty queue.
     while ([...this.#adding.values(), ...this.#producing].some(({ alive }) => alive)) await sleep(this.#world, 100)
+    await this.#managed.drain(store)
     while (await isBusy()) await sleep(this.#world, 500)
     const { entries } = await store.range({ prefix: 'log/' }, options)
     await Promise.all([store, ...this.#instances.map((instance) => instance.store)].map((each) => each.close()))
@@ -175,8 +179,9 @@ export class JobWorkload {
     const queue = instance.store.queue<Payload>('work', { ...retries, limit: this.#limit })
     queue.work((job) => this.#handle(instance, queue, job), { concurrency: 4, ttlMs: TTL_MS, onComplete: this.#keyed.onComplete })
     this.#producing.add(instance)
-    const keyed = this.#keyed.run(instance, TTL_MS, () => this.#isRunning && this.#instances.includes(instance))
-    this.#guard(keyed.finally(() => this.#producing.delete(instance)))
+    const isProducing = (): boolean => this.#isRunning && this.#instances.includes(instance)
+    const parts = [this.#keyed, this.#managed].map((part) => part.run(instance, TTL_MS, isProducing))
+    this.#guard(Promise.all(parts).finally(() => this.#producing.delete(instance)))
     const schedule = async (): Promise<void> => {
       // The fast instance waits for the other two, and for the state that records their time.
       const others = { prefix: '_jobs/1/cron:tick/schedule' }
@@ -310,7 +315,7 @@ export class JobWorkload {
     }
   }
 
-  #guard(work: Promise<void>): void {
+  #guard(work: Promise<unknown>): void {
     work.catch((error: unknown) => {
       if (!(error instanceof BalsaError && error.code === 'STOPPED')) this.#world.fail(error)
     })

@@ -26,6 +26,9 @@ const INPUTS = Object.keys({
 const STATES: readonly string[] = [
   'job commit fenced',
   'job instance killed',
+  'job cancel interrupted',
+  'job became a dead letter',
+  'dead letter retried',
   'file in use removed',
   'file in use replaced',
   'file in use cut',
