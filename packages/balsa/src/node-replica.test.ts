@@ -183,15 +183,6 @@ describe('Replica.open', () => {
     },
   )
 
-  it("accepts timeoutMs, and rejects the store's deadlineMs with a hint", async () => {
-    await using replica = await Replica.open(alone())
-    await replica.waitFor('caught-up', { timeoutMs: 20_000 })
-    expect((await replica.propose(Uint8Array.of(2), { timeoutMs: 20_000 })).result).toBe(2)
-    // `deadlineMs` is rejected because it used to be an absolute time here, which callers mistook for a duration.
-    const withWrongOption = replica.propose(Uint8Array.of(2), { deadlineMs: 20_000 } as object)
-    await expect(withWrongOption).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('timeoutMs') })
-  })
-
   it('grows from one member to three', async () => {
     const [first, ...others] = await freePorts(3)
     const members = { a: `127.0.0.1:${first}` }

@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events'
 import { bindContext, boundLogger, guardMethods, outsideContext } from '@balsa/host/internal'
 import {
   checkOptions,
@@ -9,7 +10,10 @@ import {
 } from '@balsa/raft'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
 import { CLUSTER_OPTIONS, type ClusterOptions, readClusterOptions } from './cluster-options.js'
-import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from './replica/operating-options.js'
+import type { BackupInfo } from './embedded/management-types.js'
+import { applicationCalls } from './replica/application-calls.js'
+import type { NodeReplica } from './replica/node-replica-type.js'
+import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingOptions } from './replica/operating-options.js'
 import { checkInstance, type MachineFactory, openMachine } from './replica/user-machine.js'
 import { valueCodec } from './replicate/values.js'
 
@@ -52,7 +56,7 @@ const OPTIONS: OptionKinds<OpenReplicaOptions<unknown, unknown, unknown>> = {
   maxClusterVersion: 'number',
 }
 
-/** One member of a replicated state machine. Create one with `Replica.open`. */
+/** One member of a replicated state machine. `Replica.open` returns a {@link NodeReplica}, which has further calls. */
 export type Replica<Result = unknown, Query = unknown, Answer = unknown> = RaftReplica<Result, Query, Answer>
 
 const OPENED_EARLY =
@@ -64,6 +68,18 @@ export const Replica = {
   idOf: (name: string, clusterToken: string = DEFAULT_IDENTITY.token): MemberId => memberIdOf(clusterToken, name),
 
   /**
+   * Writes existing data as a backup, from which `balsactl snapshot restore` makes a new cluster. `chunks` are the bytes that the state
+   * machine's `restore` will get.
+   * @throws INVALID, or UNAVAILABLE if the chunks cannot be read or the file cannot be written.
+   */
+  async createBackup(path: string, chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<BackupInfo> {
+    // A stream may fail before it is read, which would be an uncaught exception. Reading it reports that error too.
+    if (chunks instanceof EventEmitter) chunks.on('error', () => undefined)
+    const { backUpChunks } = await import('./replica/replica-backup.js')
+    return backUpChunks(path, chunks)
+  },
+
+  /**
    * Starts a member with your state machine. Resolves when it runs; `waitFor('caught-up')` resolves when it is ready to serve. If
    * the cluster expels it, `closed` resolves with REMOVED or DISK_REPLACED.
    * @example
@@ -72,9 +88,7 @@ export const Replica = {
    * @throws CONFIG, DATA_DIRECTORY, LOCKED, IDENTITY_MISMATCH, CORRUPT, MISSING_SEGMENT, DISK_FULL, IO_ERROR, STATE_MACHINE_FAILED.
    * On an empty directory also DISK_REPLACED, REMOVED, DEADLINE or ABORTED.
    */
-  async open<Result, Query, Answer>(
-    options: NodeReplicaOptions<Result, Query, Answer>,
-  ): Promise<Replica<Result, Query, Answer> & OperatingCalls> {
+  async open<Result, Query, Answer>(options: NodeReplicaOptions<Result, Query, Answer>): Promise<NodeReplica<Result, Query, Answer>> {
     const call = 'Replica.open'
     checkOptions(call, options, OPTIONS, 'CONFIG')
     const cluster = readClusterOptions(options)
@@ -93,12 +107,13 @@ export const Replica = {
     }
     const { openNodeMember } = await import('./replica/node-member.js')
     const member = { ...options, ...boundLogger(options), call, cluster, deadlineMs: MEMBERSHIP_DEADLINE_MS } as const
-    const { replica } = await outsideContext(() =>
+    const opened = await outsideContext(() =>
       openNodeMember(member, (warn) => {
         if (typeof machine !== 'function' && machine.durable && options.waitForDataDirMs) warn(OPENED_EARLY)
         return openMachine(machine, settings)
       }),
     )
-    return guardMethods(replica, { query: { staysInContext: true } }) as Replica<Result, Query, Answer> & OperatingCalls
+    const replica = Object.assign(opened.replica, applicationCalls(opened))
+    return guardMethods(replica, { query: { staysInContext: true } }) as NodeReplica<Result, Query, Answer>
   },
 }

@@ -139,7 +139,11 @@ async function planMember<Result, Query, Answer>(
       metrics.watch(replica, logger)
       if (options.logger === undefined) replica.onSnapshotFailure(({ message }) => warn(`${message}; retrying later`))
       if (options.call === 'Replica.open' && isNewCluster) raiseVersionWhenSupported(replica)
-      return new ReplicaFront(replica, { ...ports, token, electionTimeoutMs: core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS })
+      return new ReplicaFront(replica, settings.stateMachine, {
+        ...ports,
+        token,
+        electionTimeoutMs: core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS,
+      })
     },
     serve: (front) => {
       member?.adopt(front.replica)
@@ -147,7 +151,7 @@ async function planMember<Result, Query, Answer>(
     },
     onStarted: (lifecycle, lock) => {
       const mayReopen = reopens || place.discovery?.findAgain !== undefined
-      const calls = { deadlineMs, isClustered: cluster !== null, maxPendingProposals }
+      const calls = { deadlineMs, isClustered: cluster !== null, maxPendingProposals, warn }
       member = new SupervisedReplica({ ...calls, lifecycle, lock, beforeUnlock, metrics, reopens: mayReopen })
       return { member, stopped: lifecycle.stopped }
     },

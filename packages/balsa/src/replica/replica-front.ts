@@ -1,7 +1,7 @@
 /** The membership calls of one replica. They work on any member, and retry until their deadline while there is no stable leader. */
 import type { MemberDetail } from '@balsa/kv'
 import { asMemberId, BalsaError, type Clock, type MemberId, type MembershipChange, type Random, type Replica, retryCall } from '@balsa/raft'
-import { atLeader, changesAtLeader, type LeaderCall, type MemberFront, transfersAtLeader } from '@balsa/raft/internal'
+import { type AnyStateMachine, atLeader, changesAtLeader, type LeaderCall, type MemberFront, transfersAtLeader } from '@balsa/raft/internal'
 import { drawId, memberIdOf } from '@balsa/server'
 import { memberDetails } from '@balsa/service/internal'
 import type { Call, MembershipAdmin } from '../embedded/membership-requests.js'
@@ -17,15 +17,17 @@ const TRANSIENT: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_LEADER', 'TRAN
 
 export class ReplicaFront implements MemberFront, MembershipAdmin {
   readonly replica: Replica
+  readonly machine: AnyStateMachine
   /** Forwards a membership change to the leader once, without retries. */
   readonly forwardChange: Replica['changeMembership']
   readonly #ports: Ports
   readonly #members: LeaderCall<null, readonly MemberDetail[]>
   readonly #transfer: LeaderCall<MemberId | null, MemberId>
 
-  constructor(replica: Replica, ports: Ports) {
+  constructor(replica: Replica, machine: AnyStateMachine, ports: Ports) {
     const { clock, electionTimeoutMs } = ports
     this.replica = replica
+    this.machine = machine
     this.#ports = ports
     this.forwardChange = changesAtLeader(replica, clock)
     this.#transfer = transfersAtLeader(replica, clock)

@@ -11,8 +11,8 @@ import {
 } from '@balsa/raft'
 import { CONNECTED, FAIL, type Lifecycle, ProposalLine, RECOVERY } from '@balsa/raft/internal'
 import type { ReplicaMetrics } from '@balsa/server/internal'
-import type { MembershipCalls } from '../embedded/management-types.js'
-import { membershipCalls } from '../embedded/membership-calls.js'
+import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
+import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
 import type { OperatingCalls } from './operating-options.js'
 import type { ReplicaFront } from './replica-front.js'
@@ -21,6 +21,7 @@ interface Parts {
   readonly lifecycle: Lifecycle<ReplicaFront, ReplicaFront>
   readonly lock: DataDirectory
   readonly beforeUnlock: () => Promise<void>
+  readonly warn: (text: string) => void
   readonly metrics: ReplicaMetrics
   readonly reopens: boolean
   readonly deadlineMs: number
@@ -35,6 +36,7 @@ export class SupervisedReplica {
   /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
   readonly replica: Replica & OperatingCalls
   readonly membership: MembershipCalls
+  readonly warn: Parts['warn']
   readonly #parts: Parts
   /** Registrations and settings to apply again to each reopened replica. */
   readonly #setups = new Map<unknown, (replica: Replica) => void>()
@@ -46,6 +48,8 @@ export class SupervisedReplica {
     const { lifecycle, lock } = parts
     this.#parts = parts
     this.#line = new ProposalLine(new NodeClock(), parts.maxPendingProposals)
+    this.#line.onResult = parts.metrics.committed
+    this.warn = parts.warn
     this.#current = lifecycle.front.replica
     this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
     const closed = lifecycle.stopped.then(async (error) => {
@@ -80,6 +84,13 @@ export class SupervisedReplica {
     clearInterval(poll)
   }
 
+  async backup(path: string, options: ManagementOptions): Promise<BackupInfo> {
+    const request = backupRequest(path, options, this.#parts.deadlineMs)
+    const { backUpReplica } = await import('./replica-backup.js')
+    const { replica, machine } = this.#parts.lifecycle.front
+    return this.#guard(backUpReplica(replica, machine, request))
+  }
+
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {
     const { lifecycle, reopens } = this.#parts
     return {
@@ -93,6 +104,7 @@ export class SupervisedReplica {
       on: (type, listener) => this.#subscribe((replica) => replica.on(type, listener)),
       onStall: (listener) => this.#subscribe((replica) => replica.onStall(listener)),
       onSnapshotFailure: (listener) => this.#subscribe((replica) => replica.onSnapshotFailure(listener)),
+      callPeer: (to, method, request, call) => this.#current.callPeer(to, method, request, call),
       handlePeerCalls: (method, handler) => this.#subscribe((replica) => replica.handlePeerCalls(method, handler)),
       events: (options) => (reopens ? { [Symbol.asyncIterator]: () => this.#events(options) } : this.#current.events(options)),
       reportUnfit: (reason) => this.#setUp('unfit', (replica) => replica.reportUnfit(reason)),

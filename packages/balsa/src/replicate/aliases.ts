@@ -21,9 +21,12 @@ export function aliased<Target extends object>(
 }
 
 /** Renames a call's `deadlineMs` to `timeoutMs`. Throws INVALID. */
-export function withTimeout<Options extends { readonly timeoutMs?: number | undefined }>(options: Options & Deadline): Options {
+export function withTimeout<Options extends { readonly timeoutMs?: number | undefined }>(
+  options: Options & Deadline,
+  call = 'replicate',
+): Options {
   if (!Object.hasOwn(options ?? {}, 'deadlineMs')) return options
   const { deadlineMs, ...rest } = options
-  checkOptions('replicate', { deadlineMs }, { deadlineMs: 'number' })
+  checkOptions(call, { deadlineMs }, { deadlineMs: 'number' })
   return aliased(rest as Options, 'timeoutMs', 'deadlineMs', deadlineMs, 'INVALID')
 }

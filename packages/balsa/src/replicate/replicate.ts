@@ -1,20 +1,13 @@
 import { setImmediate } from 'node:timers/promises'
 import { NodeClock, NodeRandom } from '@balsa/host'
 import { boundLogger, guardMethods, outsideContext } from '@balsa/host/internal'
-import {
-  BalsaError,
-  type CallOptions,
-  checkOptions,
-  DEFAULT_ELECTION_TIMEOUT_MS,
-  type OptionKinds,
-  type ReadOptions,
-  type ReplicaEventType,
-} from '@balsa/raft'
+import { BalsaError, type CallOptions, checkOptions, DEFAULT_ELECTION_TIMEOUT_MS, type OptionKinds, type ReadOptions } from '@balsa/raft'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest } from '../embedded/membership-calls.js'
 import { clusterOrSingle, timingOf } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
+import { EVENTS } from '../replica/application-calls.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
 import { aliased, type Deadline, withTimeout } from './aliases.js'
 import { stateSaverIn, saveState } from './backups.js'
@@ -98,19 +91,6 @@ const OPTIONS: OptionKinds<ReplicateOptions<unknown, unknown>> = {
   timeoutMs: 'number',
   electionTimeoutMs: 'number',
   maxLogBytes: 'number',
-}
-
-const EVENTS: Record<ReplicaEventType, true> = {
-  role: true,
-  commit: true,
-  snapshot: true,
-  restored: true,
-  membership: true,
-  truncated: true,
-  peer: true,
-  automaticTransfer: true,
-  fatal: true,
-  overflow: true,
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000

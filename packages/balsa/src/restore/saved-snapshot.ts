@@ -6,9 +6,10 @@
 import { createHash, createHmac, type Hash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { Readable } from 'node:stream'
 import { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { BACKUP_HEADER_BYTES, backupIndex } from '../replicate/backup-format.js'
+import { readBackupHeader } from '../replicate/backup-format.js'
 import { isBolt } from './bolt-file.js'
 
 export const HASH_BYTES = 32
@@ -30,7 +31,7 @@ export interface SavedSnapshot {
   readonly sha256: string
   /** True for an etcd snapshot with authentication enabled. All members then derive the token secret from the file. */
   readonly derivesSecret: boolean
-  /** True for a backup of `replicate`, which has no keys or revisions. */
+  /** True for a backup of `replicate` or `Replica.open`, which has no keys or revisions. */
   readonly isReplicatedValue?: boolean
   /** Streams the state in the form that a state machine restores. Converting an etcd snapshot uses the temporary directory `scratch`. */
   chunks(scratch: string): AsyncIterable<Uint8Array>
@@ -62,17 +63,18 @@ export async function readSaved(path: string, skipHashCheck = false): Promise<Sa
     if (!sha256.equals(end.subarray(LENGTH_BYTES))) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
     const stateBytes = Number(end.readBigUInt64BE(0))
     if (stateBytes > hashed - LENGTH_BYTES || stateBytes === 0) throw refused(path, 'is not a snapshot of Balsa or etcd', DAMAGED_HINT)
-    const index = backupIndex(first)
+    const header = readBackupHeader(first)
+    const start = header?.bytes ?? 0
     return {
       head:
-        index === null
+        header === null
           ? parsed(path, () => readSnapshotHead(first))
-          : { appliedIndex: index, revision: index, timeMs: 0, keys: 0, dataBytes: stateBytes },
-      isReplicatedValue: index !== null,
+          : { appliedIndex: header.index, revision: header.index, timeMs: header.timeMs, keys: 0, dataBytes: stateBytes },
+      isReplicatedValue: header !== null,
       derivesSecret: false,
       fileBytes: size,
       sha256: sha256.toString('hex'),
-      chunks: () => createReadStream(path, { start: index === null ? 0 : BACKUP_HEADER_BYTES, end: stateBytes - 1 }),
+      chunks: () => (start === stateBytes ? Readable.from([]) : createReadStream(path, { start, end: stateBytes - 1 })),
     }
   } finally {
     await file.close()

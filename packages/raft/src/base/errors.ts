@@ -137,7 +137,7 @@ export const ERROR_FAMILIES = {
   IO_ERROR: 'fatal',
   /** An internal assertion failed, because of a bug or faulty memory. Keep the data directory and report it. */
   INVARIANT: 'fatal',
-  /** The state machine threw in `apply` or `restore`. The member stops so that replicas cannot diverge. */
+  /** The state machine threw in `apply`, `restore` or `flush`, and the member stops to avoid diverging. A failed `snapshot` is retried. */
   STATE_MACHINE_FAILED: 'fatal',
   /** The data directory is not accessible, or was removed while the member was running. */
   DATA_DIRECTORY: 'fatal',
@@ -160,7 +160,7 @@ export const ERROR_FAMILIES = {
 export type ErrorCode = keyof typeof ERROR_FAMILIES
 
 /** What helps a member whose data are damaged. An older copy of them would have forgotten votes and acknowledged writes. */
-const DAMAGE_HINT =
+export const DAMAGE_HINT =
   'Keep a copy of the whole data directory. Do not restore an older copy: it lacks votes and acknowledged writes. Replace the member: balsactl member replace. If there is no other member, run balsactl doctor --data-dir, and save what is intact with balsactl salvage.'
 
 /** What to do next where nobody knows better. */

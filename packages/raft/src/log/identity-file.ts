@@ -31,7 +31,7 @@ const FILE_BYTES = 40
 const MAX_FILE_BYTES = 1024 * 1024
 
 const DAMAGED_HINT =
-  'Keep the directory: it may hold writes that no backup has. In a cluster, run balsactl member replace. ' +
+  'Keep the directory: it may hold writes that no backup has. In a cluster, run balsactl member replace or call replaceMember. ' +
   'A single node writes the file again if you move it away; if it still does not start, run balsactl salvage.'
 
 const STAGES = ['lost', 'reset', 'catchUp', 'restored'] as const

@@ -1,5 +1,5 @@
 /** The errors with which a cluster refuses a member. No hint advises deleting a directory: it may hold the only copy of a write. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError, DAMAGE_HINT } from '../base/errors.js'
 import { formatId, type MemberId } from '../base/types.js'
 import type { StateKind } from './directory-kind.js'
 
@@ -16,9 +16,21 @@ export interface Obstacle {
   readonly hint: string
 }
 
-function replaceCall({ kind, name }: Subject): string {
+function replaceCall({ kind, name }: Pick<Subject, 'kind' | 'name'>): string {
   const call = `replaceMember(${JSON.stringify(name)}) on another instance`
   return kind === 'store' ? `balsactl member replace ${name} (with openStore: ${call})` : call
+}
+
+/** Replaces the usual advice for damaged data, whose `balsactl` commands work only for a store. Returns the same error. */
+export function withDamageAdvice<Thrown>(subject: Omit<Subject, 'id'>, error: Thrown): Thrown {
+  if (subject.kind === 'store' || !(error instanceof BalsaError) || error.hint === undefined) return error
+  const advice =
+    `Move ${subject.directory}${subject.kind === 'replica' ? ' and any files of the state machine' : ''} away, and keep the data. ` +
+    `Then start the member with replaceLostDisk, or after ${replaceCall(subject)}. If there is no other member, restore a backup. ` +
+    'Do not put back an older copy: it lacks votes and acknowledged writes.'
+  return Object.assign(error, {
+    hint: error.hint.replace(DAMAGE_HINT, () => advice).replace('balsactl member replace.', () => `${replaceCall(subject)}.`),
+  })
 }
 
 export function removed({ kind, name, id }: Subject, cause?: BalsaError): BalsaError {

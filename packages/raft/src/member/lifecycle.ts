@@ -17,7 +17,7 @@ import { waitingForDescriptors } from '../space/waiting-file-system.js'
 import { RECOVERY } from '../replica/recovery.js'
 import type { CloseOptions } from '../replica/replica.js'
 import { AddressKeeper, type AddressKeeperOptions } from './address-keeper.js'
-import { InvitedError } from './advice.js'
+import { InvitedError, withDamageAdvice } from './advice.js'
 import { FileWatch } from './file-watch.js'
 import { growthChanges } from './growth.js'
 import { LogReplacedError } from './lost-files.js'
@@ -147,7 +147,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     } catch (error) {
       await this.#freePort()
       await this.#serving?.run.close().catch(ignore)
-      throw (await this.#serving?.run.ended()) ?? error
+      throw withDamageAdvice(this.#options, (await this.#serving?.run.ended()) ?? error)
     } finally {
       signal?.removeEventListener('abort', this.#stop.abort)
     }
@@ -285,7 +285,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       if (outcome === 'reopened') continue
       this.#stop.abort()
       if (outcome === null) return null
-      const { code, message, hint, stack } = outcome
+      const { code, message, hint, stack } = withDamageAdvice(this.#options, outcome)
       const fields = { code, error: message, ...(hint === undefined ? {} : { hint }), ...(code === 'INVARIANT' ? { stack } : {}) }
       this.#options.logger.error(fields, 'the member has stopped after a fatal error')
       return outcome

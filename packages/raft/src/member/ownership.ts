@@ -22,7 +22,7 @@ export async function refuseForeignData({ fileSystem, directory }: StoreOptions)
   // The `kind` file exists only if a member has started in this directory.
   if (await fileSystem.exists(`${directory}/${LABEL_NAME}`))
     throw new BalsaError('DATA_DIRECTORY', `${directory} was in use, but its identity file is missing`, {
-      hint: 'Keep the directory: it may hold writes that no backup has. In a cluster, run balsactl member replace. Otherwise run balsactl salvage.',
+      hint: 'Keep the directory: it may hold writes that no backup has. In a cluster, run balsactl member replace or call replaceMember. Otherwise run balsactl salvage.',
     })
   throw new BalsaError('DATA_DIRECTORY', `${directory} holds an incomplete restore`, {
     hint: 'Run balsactl snapshot restore again, or use another directory.',

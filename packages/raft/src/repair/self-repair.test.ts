@@ -84,7 +84,7 @@ describe('SelfRepair', () => {
     await cluster.clock.advanceAsync(20_000)
     expect(await cluster.clock.settled(follower.stopped)).toMatchObject({
       message: expect.stringContaining('cannot send the lost membership'),
-      hint: expect.stringContaining('member replace'),
+      hint: expect.stringContaining('replaceMember'),
     })
     expect(cluster.leader?.status().term).toBe(term)
   })

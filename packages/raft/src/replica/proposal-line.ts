@@ -10,6 +10,8 @@ import { type SentWrite, WriteWindow } from './write-window.js'
  * call order. Until a command with a deadline has been slow, each begins at once, up to `maxInFlight`.
  */
 export class ProposalLine {
+  /** Called for each command that succeeds, with the time since its call. */
+  onResult: ((durationMs: number) => void) | null = null
   readonly #clock: Clock
   readonly #maxPending: number
   readonly #window: WriteWindow
@@ -48,6 +50,7 @@ export class ProposalLine {
     this.#inFlight += 1
     return proposed.then(
       (result) => {
+        this.onResult?.(this.#clock.now() - call.madeMs)
         this.#measure(turn, true)
         this.#next()
         return result

@@ -14,7 +14,7 @@ const TRANSFER_TEXTS = {
   failed: 'leadership transfer failed; retrying later',
 } as const
 
-type Watched = Pick<Replica, 'on' | 'status' | 'id' | typeof CONNECTED> & Partial<Pick<Replica, 'onStall'>>
+type Watched = Pick<Replica, 'on' | 'status' | 'id' | typeof CONNECTED> & Partial<Pick<Replica, 'onStall' | 'onSnapshotFailure'>>
 
 /** Counts and logs the replica's events. */
 export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): void {
@@ -71,6 +71,10 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
   replica.on('snapshot', ({ meta }) => {
     metrics.snapshotsTaken.increment({})
     logger.info({ index: meta.index, term: meta.term, bytes: meta.sizeBytes }, 'snapshot taken')
+  })
+  replica.onSnapshotFailure?.((error) => {
+    metrics.snapshotsFailed.increment({})
+    logger.warn(errorFields(error), 'a snapshot failed; retrying later')
   })
   replica.on('restored', ({ meta }) => {
     metrics.snapshotsInstalled.increment({})

@@ -35,7 +35,7 @@ export async function convert(source: string, target: string, flags: ConvertFlag
   const { head, auth } = await withStatusLine(io, 'converting the snapshot', async (_io, onProgress) => {
     const saved = await readSaved(source)
     if (saved.isReplicatedValue === true)
-      throw new UsageError(`${source} is a backup of replicate(), which has no keys; only a store can move to etcd`)
+      throw new UsageError(`${source} is a backup of replicate() or of a Replica, which has no keys; only a store can move to etcd`)
     if ((await realpath(source)) === (await realpath(partial).catch(() => null)))
       throw new UsageError(`${source} has the name of the temporary file for ${target}; rename it, or choose another target`)
     // A killed conversion leaves this file behind. Do not reuse it: it may belong to another user, who could then read the password hashes.

@@ -118,7 +118,7 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
   const saved = await readSaved(path, flags.skipHashCheck)
   const isValue = saved.isReplicatedValue === true
   if (isValue && (bump.bumpRevision > 0 || bump.markCompacted))
-    throw new UsageError('a backup of replicate() has no revisions to bump or compact')
+    throw new UsageError('a backup of replicate() or of a Replica has no revisions to bump or compact')
   const config = configOf(flags, saved)
   await mkdir(dirname(config.dataDir), { recursive: true })
   const present = await readdir(config.dataDir).catch(() => [])
@@ -203,7 +203,7 @@ const restoreSummary = (path: string, saved: SavedSnapshot, { name, dataDir, clu
 
 function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, members }: ServerConfig, flags: RestoreFlags): string {
   if (saved.isReplicatedValue === true)
-    return `${escapeControl(dataDir)} holds the restored value. Open it with replicate(), then start the other members.\n`
+    return `${escapeControl(dataDir)} holds the restored value. Open it with replicate() or Replica.open, whichever saved it, then start the other members.\n`
   const { initialCluster, initialAdvertisePeerUrls } = flags
   const member = { name, ...addressesOf(name, members) }
   const secure = [initialCluster, initialAdvertisePeerUrls].some((urls) => urls !== undefined && urls.search(HTTPS) >= 0)

@@ -83,8 +83,12 @@ function storageMetrics(r: Registry) {
   return {
     proposals: r.counter('balsa_proposals_total', 'Commands proposed through this member, by outcome.', { outcome: OUTCOMES }),
     commitLatency: r.histogram('balsa_commit_duration_seconds', 'From proposal to applied result, successful ones only.', LATENCY_BOUNDS),
-    applyLatency: r.histogram('balsa_apply_batch_duration_seconds', 'Time that the store took for one batch of commands.', LATENCY_BOUNDS),
-    appliedCommands: r.counter('balsa_applied_commands_total', 'Commands applied by the store.'),
+    applyLatency: r.histogram(
+      'balsa_apply_batch_duration_seconds',
+      'Time that the state machine took for one batch of commands.',
+      LATENCY_BOUNDS,
+    ),
+    appliedCommands: r.counter('balsa_applied_commands_total', 'Commands applied by the state machine.'),
     reads: r.counter('balsa_reads_total', 'Reads of keys and ranges over all protocols.'),
     syncDuration: r.histogram('balsa_disk_sync_duration_seconds', 'Duration of one fsync of the log or a snapshot.', LATENCY_BOUNDS),
     backendCommit: r.histogram(
@@ -103,6 +107,7 @@ function storageMetrics(r: Registry) {
     snapshotIndex: r.gauge('balsa_snapshot_index', 'Log index of the newest snapshot; 0 when there is none.'),
     snapshotBytes: r.gauge('balsa_snapshot_bytes', 'Size of the newest snapshot.'),
     snapshotsTaken: r.counter('balsa_snapshots_taken_total', 'Snapshots that this member took.'),
+    snapshotsFailed: r.counter('balsa_snapshots_failed_total', 'Snapshots that the state machine failed to produce.'),
     snapshotsInstalled: r.counter('balsa_snapshots_installed_total', 'Snapshots received from a leader and installed.'),
     keys: r.gauge('balsa_keys', 'Keys in the store.'),
     dataBytes: r.gauge('balsa_data_bytes', 'Bytes of all keys and values.'),
