@@ -9,11 +9,11 @@ import { freePorts, HOST } from '../../tests/support/ports.mjs'
 export const VALKEY = process.env['VALKEY_BIN'] ?? 'valkey-server'
 
 /**
- * Starts one default server or, if `isDurable`, a primary and two replicas that fsync each write. Does not wait until they listen.
+ * Starts one default server or, if `isDurable`, a primary and its replicas that fsync each write. Does not wait until they listen.
  * @param {string} directory @param {boolean} isDurable
  */
-export async function startValkey(directory, isDurable) {
-  const ports = (await freePorts(isDurable ? 3 : 1)).map(String)
+export async function startValkey(directory, isDurable, replicas = 2) {
+  const ports = (await freePorts(isDurable ? 1 + replicas : 1)).map(String)
   const [primary = ''] = ports
   const children = await Promise.all(
     ports.map(async (port) => {
