@@ -1,4 +1,5 @@
 import { BalsaError, messageOf } from '../base/errors.js'
+import { NumberMap } from '../base/number-map.js'
 import type { Clock, Random } from '../ports/clock.js'
 import { encodeSessionCommand } from './sessions/session-format.js'
 import type { SessionOutcome } from './sessions/session-table.js'
@@ -23,7 +24,7 @@ interface Parts<Result> {
 export class SessionProposer<Result> {
   readonly #parts: Parts<Result>
   readonly #session: number
-  readonly #pending = new Set<number>()
+  readonly #pending = new NumberMap<true>()
   readonly #order: AttemptOrder | null
   #nextSequence = 1
   #floor = 1
@@ -39,7 +40,7 @@ export class SessionProposer<Result> {
   async propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
     if (this.#pending.size >= this.#parts.maxPending) throw overloaded(`${this.#pending.size} commands are pending`)
     const sequence = this.#nextSequence++
-    this.#pending.add(sequence)
+    this.#pending.set(sequence, true)
     const outcome = await this.#untilApplied(sequence, command, options)
     if ('result' in outcome) return outcome
     throw new BalsaError(
@@ -88,6 +89,6 @@ export class SessionProposer<Result> {
 
   #finish(sequence: number): void {
     this.#pending.delete(sequence)
-    while (this.#floor < this.#nextSequence && !this.#pending.has(this.#floor)) this.#floor++
+    while (this.#floor < this.#nextSequence && this.#pending.get(this.#floor) === undefined) this.#floor++
   }
 }

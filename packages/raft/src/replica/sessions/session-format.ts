@@ -13,7 +13,10 @@ export const sessionTag = (name: string): Uint8Array => Uint8Array.from([0xff, .
 
 export const EXACTLY_ONCE_TAG = sessionTag('BALSA1X1')
 
-export const hasTag = (bytes: Uint8Array, tag: Uint8Array): boolean => bytes[0] === tag[0] && tag.every((byte, at) => bytes[at] === byte)
+export function hasTag(bytes: Uint8Array, tag: Uint8Array): boolean {
+  for (let at = 0; at < tag.length; at++) if (bytes[at] !== tag[at]) return false
+  return true
+}
 
 export interface SessionCommand {
   /** A random number, drawn once by each proposing process. */

@@ -10,6 +10,7 @@
 import { invariant } from '../../base/errors.js'
 import { asIndex, asTerm, type LogIndex, type Term } from '../../base/types.js'
 import { ByteReader, ByteWriter } from '../../base/bytes.js'
+import { NumberMap } from '../../base/number-map.js'
 import type { SessionCommand } from './session-format.js'
 
 /** The most sessions in the table. Each running member has one session, and loses nothing if it is evicted while idle. */
@@ -36,7 +37,7 @@ interface Session<Result> {
   lastIndex: number
   /** The table's `evictedIndex` when this session began. */
   readonly horizon: number
-  readonly applied: Map<number, Applied<Result>>
+  readonly applied: NumberMap<Applied<Result>>
 }
 
 export class SessionTable<Result> {
@@ -57,18 +58,18 @@ export class SessionTable<Result> {
   isNew({ session: id, sequence, floor, sinceIndex }: SessionCommand): boolean {
     const session = this.#sessions.get(id)
     if (sequence < Math.max(floor, session?.floor ?? 0) || sinceIndex < (session?.horizon ?? this.#evictedIndex)) return false
-    return session?.applied.has(sequence) !== true
+    return session?.applied.get(sequence) === undefined
   }
 
   /** Whether this command is next in its session: the previous command was applied, or is no longer awaited. Changes nothing. */
   isNext({ session: id, sequence, floor }: SessionCommand): boolean {
     const session = this.#sessions.get(id)
-    return sequence <= Math.max(floor, session?.floor ?? 0) || session?.applied.has(sequence - 1) === true
+    return sequence <= Math.max(floor, session?.floor ?? 0) || session?.applied.get(sequence - 1) !== undefined
   }
 
   record({ session, sequence }: SessionCommand, applied: Applied<Result>): void {
     const commands = this.#sessions.get(session)?.applied
-    invariant(commands?.has(sequence) !== true, "a session's command is applied once")
+    invariant(commands?.get(sequence) === undefined, "a session's command is applied once")
     commands?.set(sequence, applied)
   }
 
@@ -78,7 +79,8 @@ export class SessionTable<Result> {
     writer.varint(this.#sessions.size)
     for (const [id, { floor, lastIndex, horizon, applied }] of this.#sessions) {
       for (const field of [id, floor, lastIndex, horizon, applied.size]) writer.varint(field)
-      for (const [sequence, command] of applied) {
+      for (const sequence of applied.keys()) {
+        const command = applied.get(sequence) as Applied<Result>
         for (const field of [sequence, command.index, command.term]) writer.varint(field)
         const result = codec !== null && 'result' in command ? tryEncode(codec, command.result) : null
         writer.boolean(result !== null)
@@ -94,7 +96,7 @@ export class SessionTable<Result> {
     table.#evictedIndex = reader.varint('evictedIndex')
     for (let sessions = reader.count('sessions'); sessions > 0; sessions--) {
       const id = reader.varint('id')
-      const applied = new Map<number, Applied<Result>>()
+      const applied = new NumberMap<Applied<Result>>()
       table.#sessions.set(id, {
         floor: reader.varint('floor'),
         lastIndex: reader.varint('lastIndex'),
@@ -113,7 +115,7 @@ export class SessionTable<Result> {
   }
 
   #begin(id: number): Session<Result> {
-    const session: Session<Result> = { floor: 0, lastIndex: 0, horizon: this.#evictedIndex, applied: new Map() }
+    const session: Session<Result> = { floor: 0, lastIndex: 0, horizon: this.#evictedIndex, applied: new NumberMap() }
     if (this.#sessions.size >= MAX_SESSIONS) {
       const [oldest, { lastIndex }] = [...this.#sessions].reduce((a, b) => (a[1].lastIndex < b[1].lastIndex ? a : b))
       this.#sessions.delete(oldest)
