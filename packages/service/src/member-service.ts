@@ -10,6 +10,7 @@ import {
 } from '@balsa/kv'
 import { COMPACT } from '@balsa/kv/internal'
 import { BalsaError, type MemberId } from '@balsa/raft'
+import { READ_AT_ONCE } from '@balsa/raft/internal'
 import { AccessGate, GATE } from './access-gate.js'
 import { AdminRequests } from './admin/admin-requests.js'
 import { AdminRouter } from './admin/admin-router.js'
@@ -54,6 +55,7 @@ export class MemberService {
   readonly peers: PeerClient
   readonly [GATE]: AccessGate
   readonly #settings: ServiceSettings
+  readonly #replicaStore: ReplicaStore
   readonly #requests: MemberRequestsOptions
   readonly #legacy: LegacyLink | null
   readonly #leaderDuty: LeaderDuty
@@ -77,6 +79,7 @@ export class MemberService {
     const admission = new WriteAdmission(settings)
     this.#downtime = DowntimeCounter.start(settings)
     const store = new ReplicaStore({ ...settings, downtime: this.#downtime, admission, peers, status })
+    this.#replicaStore = store
     this.store = new GuardedStore({ store, guard, principal: '', [GATE]: gate })
     const local = new AdminRequests({
       ...settings,
@@ -149,6 +152,7 @@ export class MemberService {
         closed: replica.closed.then((error) => error ?? new BalsaError('STOPPED', 'this member has stopped')),
       },
       clock,
+      (query) => this.#replicaStore[READ_AT_ONCE](query),
     )
   }
 

@@ -225,4 +225,22 @@ export const reads = [
     patches: [['kv/store/caching-backend', '() => new ValueCache(cacheBytes)', '() => (member.cache ??= new ValueCache(cacheBytes))']],
     swarm: ['cache'],
   },
+  {
+    key: 'VC5',
+    title: 'a former single node still reads at once after other voters have joined',
+    patches: [['raft/core/core', 'needsNoRound(this.#state)', "(this.wasAlone ||= needsNoRound(this.#state)) && this.role === 'leader'"]],
+    swarm: ['cache'],
+  },
+  {
+    key: 'VC6',
+    title: 'a single node serves an expired key at once',
+    patches: [['service/store/replica-store', ', time: this.#readClock.now', '']],
+    swarm: ['cache'],
+  },
+  {
+    key: 'VC7',
+    title: "a single node's value cache survives a restart of its member",
+    patches: [['kv/store/immediate-gets', 'this.#cached?.reader !== reader', 'this.#cached === null']],
+    swarm: ['cache'],
+  },
 ]

@@ -4,7 +4,7 @@ import { withValue } from '../model/txn-codec.js'
 import { LocalBackend, type LocalChannel, type LocalMember, type LocalPorts } from './local-backend.js'
 import { type CachedGet, ValueCache } from './value-cache.js'
 
-const CACHE_BYTES = 16 * 1024 * 1024
+export const CACHE_BYTES = 16 * 1024 * 1024
 
 /** The backend of a store whose member runs in another thread. Its gets travel in batches, and only changed values come back. */
 export class CachingBackend extends LocalBackend {
@@ -50,7 +50,7 @@ function withCache(channel: LocalChannel, newCache: () => ValueCache): LocalChan
 }
 
 /** Fills in the unchanged records, and caches the others. The caller owns the values of the result. */
-function complete(cache: ValueCache, gets: readonly CachedGet[], { revision, read, nowMs, outcomes }: GetsAnswer): GetsAnswer {
+export function complete(cache: ValueCache, gets: readonly CachedGet[], { revision, read, nowMs, outcomes }: GetsAnswer): GetsAnswer {
   const completed = gets.map((get, at): GetsOutcome => {
     const outcome = outcomes[at] ?? 'skipped'
     if (outcome === 'skipped') return outcome

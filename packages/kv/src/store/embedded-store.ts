@@ -1,5 +1,6 @@
 import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
-import type { Attempt, StoreAnswer, StoreRequest, WatchAttempt } from '../api/calls/backend.js'
+import { READ_AT_ONCE } from '@balsa/raft/internal'
+import type { Attempt, ImmediateReader, StoreAnswer, StoreRequest, WatchAttempt } from '../api/calls/backend.js'
 import { SessionStore, type SessionStoreOptions } from './session-store.js'
 import { clientAnswer, inSlices } from '../protocol/client-answers.js'
 import type { GetAnswer, KvAnswer, KvQuery, QueryCaller } from '../model/kv-queries.js'
@@ -46,6 +47,7 @@ type Target = Omit<EmbeddedReplica, 'watches'> & { readonly watches: Watches }
 
 /** Turns the store's requests into method calls on the replica, which enforces limits, authorization and admission. */
 export class DirectChannel implements LocalChannel {
+  readonly [READ_AT_ONCE]: ImmediateReader | undefined
   readonly #replica: Target
   readonly #clock: Clock
   readonly #watchers = new Map<number, ChannelWatchHandlers>()
@@ -54,7 +56,8 @@ export class DirectChannel implements LocalChannel {
   #progressTimer: Timer | null = null
   #fatal: BalsaError | null = null
 
-  constructor(replica: Target, clock: Clock) {
+  constructor(replica: Target, clock: Clock, readAtOnce?: ImmediateReader) {
+    this[READ_AT_ONCE] = readAtOnce
     this.#replica = replica
     this.#clock = clock
     const barrier = async (fresh: boolean): Promise<void> => {

@@ -1,8 +1,9 @@
 import { BalsaError, type Clock, type Random } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { hasRule, READ_AT_ONCE } from '@balsa/raft/internal'
 import type {
   Attempt,
   AttemptHandlers,
+  ImmediateReader,
   StoreAnswer,
   StoreBackend,
   StoreRequest,
@@ -18,6 +19,7 @@ export interface LocalChannel {
   readonly usable: boolean
   /** The member's applied cluster version, at least as recent as its last response. */
   readonly cluster?: { readonly version: number } | null
+  readonly [READ_AT_ONCE]?: ImmediateReader | undefined
   request(
     request: StoreRequest,
     handlers: { onAnswer(answer: StoreAnswer): void; onError(error: BalsaError): void },
@@ -98,6 +100,10 @@ export class LocalBackend implements StoreBackend {
 
   get checksOrder(): boolean {
     return hasRule(this.#channel?.cluster?.version ?? 1, 'orderedWrites')
+  }
+
+  get [READ_AT_ONCE](): ImmediateReader | undefined {
+    return this.#channel?.[READ_AT_ONCE]
   }
 
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {

@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { hasRule, READ_AT_ONCE } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION, MIN_CLUSTER_VERSION } from '../model/cluster-version.js'
 import { encodeCommand, payloadBytes, refusalOf } from '../model/command.js'
 import type {
@@ -44,6 +44,7 @@ import { getWithTtl } from '../api/expiry/time-left.js'
 import { getMany } from '../api/calls/get-many.js'
 import { jsonStore } from '../api/views/json-store.js'
 import { type CloseTask, withAdapterLink } from './adapter-link.js'
+import { ImmediateGets } from './immediate-gets.js'
 import { namespaceOf } from './namespace.js'
 import type {
   Channel,
@@ -130,6 +131,7 @@ export class SessionStore implements Store {
   readonly #jobs: JobService
   readonly #environment: CallEnvironment
   readonly #calls: CallQueue
+  readonly #immediate: ImmediateGets
   readonly #maxTxnOperations: number
   readonly #watches: StoreWatches
   readonly #coordinator: Coordinator
@@ -153,6 +155,7 @@ export class SessionStore implements Store {
     this.#calls = new CallQueue(this.#environment, suspensions.countingClock(), options, (call, ordering) =>
       this.#requireOpen(call, ordering),
     )
+    this.#immediate = new ImmediateGets(backend, this.#calls.order, options.clock)
     this.#maxTxnOperations = positive(options.maxTxnOperations ?? Number.POSITIVE_INFINITY, 'maxTxnOperations')
     this.#watches = new StoreWatches({
       ...this.#environment,
@@ -199,9 +202,16 @@ export class SessionStore implements Store {
   }
 
   get(key: BytesLike, options: GetOptions = NO_OPTIONS): Promise<KeyValue | null> {
-    if (this.#environment.backend.batchesGets === true && (options === NO_OPTIONS || isEmpty(options)))
+    const served = this.#atOnce(options)?.get(key, timeLeftListenerOf(options))
+    if (served) return served
+    if (this.#environment.backend.batchesGets === true && isEmpty(options))
       return this.#calls.batchedGet(key, this.#getAlone, timeLeftListenerOf(options))
     return (options?.revision ?? 0) === 0 ? this.#getAlone(key, options) : this.#getAt(key, options)
+  }
+
+  #atOnce(options: unknown): ImmediateGets | null {
+    const isLocal = this.#environment.backend[READ_AT_ONCE] !== undefined
+    return isLocal && this.#state === 'open' && this.#failure === null && isEmpty(options) ? this.#immediate : null
   }
 
   readonly #getAlone = (key: BytesLike, options: GetOptions = NO_OPTIONS): Promise<KeyValue | null> => {
@@ -306,7 +316,7 @@ export class SessionStore implements Store {
   }
 
   getWithTtl(key: BytesLike, options: CallOptions = {}): Promise<(KeyValue & WithTtl<Uint8Array>) | null> {
-    return getWithTtl(this.#multiStep, key, options)
+    return this.#atOnce(options)?.getWithTtl(key) ?? getWithTtl(this.#multiStep, key, options)
   }
 
   increment(key: BytesLike, by: number, options: WindowOptions): Promise<WithTtl<number>>
@@ -324,7 +334,7 @@ export class SessionStore implements Store {
   }
 
   getMany(keys: readonly BytesLike[], options: GetManyOptions = {}): Promise<(KeyValue | null)[]> {
-    return getMany(this.#multiStep, keys, options)
+    return this.#atOnce(options)?.getMany(keys) ?? getMany(this.#multiStep, keys, options)
   }
 
   namespace(prefix: BytesLike): Namespace {
@@ -537,10 +547,10 @@ const hasWindow = (options: unknown): options is WindowOptions => typeof options
 
 /** Whether a call has no options. An instance of a class may have inherited ones. */
 const isEmpty = (options: unknown): boolean =>
-  typeof options === 'object' &&
+  options === NO_OPTIONS || (typeof options === 'object' &&
   options !== null &&
   Object.getPrototypeOf(options) === Object.prototype &&
-  Object.getOwnPropertyNames(options).length === 0
+  Object.getOwnPropertyNames(options).length === 0)
 
 /** Throws if the state machine would refuse this command regardless of its state. */
 function requireAllowed(command: Draft, backend: StoreBackend): void {

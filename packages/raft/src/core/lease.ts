@@ -84,12 +84,18 @@ export function leaseHolds(state: CoreState, leadership: Leadership, nowMs: numb
   return nowMs < record.startedMs + electionTimeoutMs / (1 + leaseReads.maxClockDrift)
 }
 
+/** Whether the commit index is a read index at any time: this member leads, is a quorum by itself, and has committed in its term. */
+export function needsNoRound(state: CoreState): boolean {
+  if (state.leadership === null) return false
+  const alone = quorumValue(state.configuration, (id) => (id === state.id ? 1 : 0)) === 1
+  return alone && state.log.termAt(state.commitIndex) === state.term
+}
+
 /** The latest time at which a state applied up to `applied` is known to have been current, or -Infinity. */
 export function freshAsOfMs(state: CoreState, applied: LogIndex, nowMs: number): number {
   const { leadership } = state
   if (leadership !== null && applied >= state.commitIndex) {
-    const alone = quorumValue(state.configuration, (id) => (id === state.id ? 1 : 0)) === 1
-    if (alone && state.log.termAt(state.commitIndex) === state.term) return nowMs
+    if (needsNoRound(state)) return nowMs
     if (leaseHolds(state, leadership, nowMs)) return nowMs
   }
   return state.freshness.asOfMs(applied)

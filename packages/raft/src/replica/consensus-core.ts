@@ -52,6 +52,8 @@ export interface ConsensusCore {
   reportStall?(isStalled: boolean): void
   /** The latest time at which all committed entries are known to have been at or below `applied`. -Infinity if unknown. */
   freshAsOfMs(applied: LogIndex, nowMs: number): number
+  /** Whether a linearizable read may use the state that is applied up to `applied`, without a ReadIndex round. */
+  mayReadAtOnce?(applied: LogIndex): boolean
 }
 
 export type CoreFactory = (options: CoreOptions, recovered: RecoveredState, nowMs: number) => ConsensusCore

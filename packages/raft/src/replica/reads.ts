@@ -203,3 +203,6 @@ export class ReadTable {
     return true
   }
 }
+
+/** The key of a replica's synchronous linearizable read. It is a symbol so that it stays out of the public API. */
+export const READ_AT_ONCE: unique symbol = Symbol('readAtOnce')

@@ -36,6 +36,7 @@ import { SessionProposer } from './session-proposer.js'
 import type { Stall } from './stall-monitor.js'
 import { startMachine } from './start-machine.js'
 import { type AgedAnswer, type ReadOptions, requireReadOptions, tooStale } from './read-options.js'
+import { READ_AT_ONCE } from './reads.js'
 import { type WaitCondition, Waits } from './waits.js'
 
 export type { PeerReplication, ReplicaStatus } from './status.js'
@@ -244,6 +245,13 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       this.#requireData()
       return { answer: this.#ports.machine.query(query), ageMs: 0 }
     })
+  }
+
+  /** Runs a linearizable read synchronously. Returns null if `read` would have to wait or would fail. */
+  [READ_AT_ONCE](query: Query): Answer | null {
+    const { core, applyLoop, running } = this.#driver
+    const isServing = running && this.#state === 'running' && this.stall === null && this[RECOVERY].isComplete
+    return isServing && applyLoop.isIdle && core.mayReadAtOnce?.(applyLoop.appliedIndex) === true ? this.#query(query) : null
   }
 
   /** Queries the applied state without waiting for the disk or for another member. */

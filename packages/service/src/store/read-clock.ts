@@ -58,6 +58,11 @@ export class ReadClock {
     })
   }
 
+  /** The time for a linearizable read that cannot wait, and therefore skips the keys that may have expired. */
+  get now(): ReadTime {
+    return { startMs: this.#boundAt(this.#clock.now()), isBehind: this.#isBehind, onUndecided: abandonRead }
+  }
+
   /** Returns an upper bound on cluster time at `localMs`. Cluster time follows the leader's clock, and stops between leaders. */
   #boundAt(localMs: number): number {
     return this.#bound.timeMs + 1 + (localMs - this.#bound.sentMs) * MAX_CLOCK_RATIO

@@ -9,8 +9,9 @@ import {
   type RangeQuery,
   type Watches,
 } from '@balsa/kv'
+import type { ImmediateQuery } from '@balsa/kv/internal'
 import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, type MemberId, type Replica } from '@balsa/raft'
-import { DURING_RECOVERY, RECOVERY } from '@balsa/raft/internal'
+import { DURING_RECOVERY, READ_AT_ONCE, RECOVERY } from '@balsa/raft/internal'
 import type { DowntimeCounter } from '../background/downtime.js'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
@@ -25,7 +26,7 @@ export interface ReplicaStoreOptions {
     Replica<CommandResult, KvQuery, KvAnswer>,
     'id' | 'term' | 'leaderId' | 'canForward' | 'readWithAge' | 'waitFor' | 'status'
   > &
-    Partial<Pick<Replica, typeof RECOVERY>> &
+    Partial<Pick<Replica<CommandResult, KvQuery, KvAnswer>, typeof RECOVERY | typeof READ_AT_ONCE>> &
     LaggingReplica
   readonly machine: Pick<KvStateMachine, 'watches' | 'revision' | 'admit'> & Partial<Pick<KvStateMachine, 'timeMs' | 'timeSeenAtMs'>>
   readonly admission: Pick<WriteAdmission, 'propose' | 'isCheap'>
@@ -90,6 +91,13 @@ export class ReplicaStore implements MemberStore {
     if (options.patient === undefined) return this.#read(query, options)
     const { patient, ...others } = options
     return patient ? this.#readAcrossElections(query, others) : this.#read(query, others)
+  }
+
+  /** Runs a linearizable read synchronously, or returns null. Until downtime is counted, the state may hold keys that have expired. */
+  [READ_AT_ONCE](query: ImmediateQuery): KvAnswer | null {
+    const { downtime, replica } = this.#options
+    if (downtime?.isCounted === false) return null
+    return replica[READ_AT_ONCE]?.(query.type === 'gets' ? { type: 'gets', gets: query.gets, time: this.#readClock.now } : query) ?? null
   }
 
   async #readAcrossElections<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {

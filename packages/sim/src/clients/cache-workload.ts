@@ -1,16 +1,16 @@
 import { ServerConnection } from '@balsa/client'
-import { SessionStore } from '@balsa/kv'
-import { CachingBackend } from '@balsa/kv/internal'
+import { type KvAnswer, LocalBackend, type LocalChannel, SessionStore } from '@balsa/kv'
+import { CachingBackend, type ImmediateQuery } from '@balsa/kv/internal'
 import { BalsaError, crc32, SeededRandom } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { hasRule, READ_AT_ONCE } from '@balsa/raft/internal'
 import { checkHistory } from '../checker/check.js'
 import { type RegisterInput, registerModel } from '../checker/register.js'
 import { violate } from '../invariants/violate.js'
 import type { SimStreams } from '../network/sim-streams.js'
-import type { KvMembers } from '../world/kv-members.js'
+import type { KvMember, KvMembers } from '../world/kv-members.js'
 import { MemberClock } from '../world/member-clock.js'
 import { sleep } from '../world/waiting.js'
-import type { World } from '../world/world.js'
+import { memberOf, type World } from '../world/world.js'
 import type { ExclusiveWorkload } from './exclusive-workload.js'
 import { History } from './history.js'
 
@@ -21,6 +21,7 @@ const BACKLOG = Array.from({ length: 40 }, (_, at) => `backlog/${at}`)
 const EXPIRING = 'expiring '
 const TTL_MS = 150
 const DEADLINE_MS = 400
+const GROW_AT_MS = 3000
 const FIRST_CALLER = 200
 /** So small that the ring wraps during a run. */
 const CACHE_BYTES = 5000
@@ -36,7 +37,7 @@ const expiringRegister: typeof registerModel = {
 
 /**
  * Gives each member a store with a value cache, as `openStore` does, and checks that their history is linearizable. A store outlives its
- * member's restarts, as it outlives a repair. Clocks must not drift.
+ * member's restarts, as it outlives a repair. Clocks must not drift. A single node's store reads at once, and the node grows to three.
  */
 export class CacheWorkload implements ExclusiveWorkload {
   readonly name = 'cache'
@@ -53,12 +54,25 @@ export class CacheWorkload implements ExclusiveWorkload {
 
   caller(world: World, members: KvMembers, streams: SimStreams): () => Promise<unknown> {
     const random = this.#random
-    this.#stores = world.members.map(({ id }) => openStore(world, streams, id, random.fork()))
+    const local = world.options.size === 1 ? members : null
+    const open = ({ id }: { readonly id: number }): SessionStore => openStore(world, streams, id, random.fork(), local)
+    this.#stores = world.members.map(open)
+    let hasGrown = false
     return () => {
+      if (local !== null && world.nowMs >= GROW_AT_MS) {
+        grow(world, members)
+        this.#stores.push(...world.members.slice(this.#stores.length).map(open))
+      }
       const [store, prefix, draw] = [random.pick(this.#stores), random.pick(GROUPS), random.next()]
       const [keys, value] = [keysOf(prefix), String(++this.#values)]
       const key = random.pick(keys)
-      if (draw < 0.03) return this.#missWrite(world, store, key, value)
+      const grown = members.serving.find(({ replica }) => replica.role === 'leader' && replica.status().configuration.voters.length === 3)
+      if (local !== null && grown !== undefined && !hasGrown) {
+        hasGrown = true
+        world.coverage.hit('single node with a cache has grown')
+        return this.#missWrite(world, this.#stores[grown.replica.id - 1] ?? store, key, value, 2 * DEADLINE_MS)
+      }
+      if (draw < 0.03 && local === null) return this.#missWrite(world, store, key, value)
       if (draw < 0.25) return this.#write(world, [key], { f: 'put', value }, () => store.put(key, value))
       if (draw < 0.35) return this.#write(world, keys, { f: 'delete' }, () => store.delete({ prefix }))
       return draw < 0.45 ? this.#expire(world, members, store, key, EXPIRING + value) : this.#read(world, store, GROUPS.flatMap(keysOf))
@@ -85,7 +99,7 @@ export class CacheWorkload implements ExclusiveWorkload {
   }
 
   /** Isolates the store's member while a cached key changes, for so long that the change usually arrives in a snapshot. */
-  async #missWrite(world: World, store: SessionStore, key: string, value: string): Promise<void> {
+  async #missWrite(world: World, store: SessionStore, key: string, value: string, electionMs = 0): Promise<void> {
     await this.#read(world, store, [key])
     const own = world.members[this.#stores.indexOf(store)]?.id ?? 0
     const links = world.members
@@ -94,6 +108,7 @@ export class CacheWorkload implements ExclusiveWorkload {
     const writer = this.#random.pick(this.#stores.filter((other) => other !== store))
     for (const { cuts } of links) cuts.add(value)
     try {
+      if (electionMs > 0) await sleep(world, electionMs)
       await this.#write(world, [key], { f: 'put', value }, () => writer.put(key, value))
       await sleep(world, DEADLINE_MS)
       for (let puts = 0; puts < 6; puts++) await writer.put('filler', new Uint8Array(1000))
@@ -133,7 +148,30 @@ export class CacheWorkload implements ExclusiveWorkload {
   }
 }
 
-function openStore(world: World, streams: SimStreams, id: number, random: SeededRandom): SessionStore {
+/** Starts two more members, and asks the leader to add one that it lacks. A later call repeats a refused change. */
+function grow(world: World, members: KvMembers): void {
+  while (world.members.length < 3) world.join(false).start()
+  const leader = members.serving.find(({ replica }) => replica.role === 'leader')?.replica
+  const listed = leader?.status().configuration.members ?? []
+  const missing = world.members.find(({ id }) => !listed.some((member) => member.id === id))
+  if (missing === undefined) return
+  leader?.changeMembership([{ type: 'add', member: memberOf(missing.id), promote: true, witness: false }]).catch(() => undefined)
+}
+
+/** Lets a connection also read at once from the process that first serves it, as a store on the member's thread does. */
+function withImmediateReads(connection: ServerConnection, members: KvMembers, id: number): LocalChannel {
+  let bound: { readonly member: KvMember; readonly channel: LocalChannel } | undefined
+  const readAtOnce = (query: ImmediateQuery): KvAnswer | null => {
+    const member = members.serving.find(({ replica }) => replica.id === id)
+    bound ??= member && { member, channel: member.service.connect() }
+    const answer = bound?.member === member ? (bound?.channel[READ_AT_ONCE]?.(query) ?? null) : null
+    if (answer !== null) member?.life.member.world.coverage.hit('read served at once')
+    return answer
+  }
+  return Object.assign(connection, { [READ_AT_ONCE]: readAtOnce })
+}
+
+function openStore(world: World, streams: SimStreams, id: number, random: SeededRandom, local: KvMembers | null): SessionStore {
   const owner = { alive: true, paused: false, hold: () => undefined }
   const clock = new MemberClock(world.scheduler, owner, { offsetMs: 0, rate: 1, turnMs: 0 })
   const connect = (): ServerConnection =>
@@ -148,5 +186,9 @@ function openStore(world: World, streams: SimStreams, id: number, random: Seeded
       onClosed: () => undefined,
     })
   const member = { connect, stopped: new Promise<null>(() => undefined), close: async () => undefined }
-  return new SessionStore(new CachingBackend(member, { clock, random }, CACHE_BYTES), { clock, random, deadlineMs: DEADLINE_MS })
+  const backend =
+    local === null
+      ? new CachingBackend(member, { clock, random }, CACHE_BYTES)
+      : new LocalBackend({ ...member, connect: () => withImmediateReads(connect(), local, id) }, { clock, random })
+  return new SessionStore(backend, { clock, random, deadlineMs: DEADLINE_MS })
 }

@@ -61,11 +61,14 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
 
 /** Adjusts a plan for stores that each stay with one member. The log is short, so that a partitioned member needs a snapshot. */
 function withCaches(plan: Plan, service: NonNullable<Plan['service']>): Plan {
+  const startsAlone = plan.seed % 3 === 0
   return {
     ...plan,
+    size: startsAlone ? 1 : plan.size,
     maxDrift: 1,
     streams: CALM_STREAMS,
-    core: { heartbeatIntervalMs: 30, electionTimeoutMs: 150 },
+    // Without check-quorum, an isolated leader stays in office, so a read that wrongly skips its round is stale.
+    core: { heartbeatIntervalMs: 30, electionTimeoutMs: 150, checkQuorum: !startsAlone },
     limits: { maxPendingProposals: 10_000, maxPendingReads: 10_000, maxCommandBytes: 1024 * 1024 },
     snapshots: { maxLogBytes: 2000, trailingEntries: 2 },
     rates: { ...plan.rates, partition: 0.1, oneWay: 0.1, transfer: 0.2 },

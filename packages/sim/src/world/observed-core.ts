@@ -236,6 +236,10 @@ export class ObservedCore implements ConsensusCore {
     return this.inner.freshAsOfMs(applied, nowMs)
   }
 
+  mayReadAtOnce(applied: LogIndex): boolean {
+    return this.inner.mayReadAtOnce(applied)
+  }
+
   peers(): readonly PeerProgress[] {
     return this.inner.peers()
   }

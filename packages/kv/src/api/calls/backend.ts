@@ -1,5 +1,7 @@
 import type { BalsaError } from '@balsa/raft'
+import type { READ_AT_ONCE } from '@balsa/raft/internal'
 import type { KeyRecord } from '../../model/key-record.js'
+import type { GetsQuery, KvAnswer, LeaseQuery } from '../../model/kv-queries.js'
 import type { AdminAnswer, LeaderRequest } from '../../protocol/admin.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { ReadMode } from '../../protocol/read-mode.js'
@@ -73,6 +75,11 @@ export interface BackendListener {
   onFailure(error: BalsaError): void
 }
 
+export type ImmediateQuery = GetsQuery | (LeaseQuery & { readonly withKeys: false })
+
+/** A synchronous linearizable read, which returns null if it needs a request. A member that reopens has a new reader. */
+export type ImmediateReader = (query: ImmediateQuery) => KvAnswer | null
+
 /** The transport of a store's requests: a cluster over the network, or a replica in this process. */
 export interface StoreBackend {
   /** True if flags can raise the server's size limits. The client then rejects only requests above the highest possible limits. */
@@ -83,6 +90,8 @@ export interface StoreBackend {
   readonly checksOrder?: boolean
   /** True if the gets of one event-loop iteration should be sent as one `gets` query. The receiver owns the values of its response. */
   readonly batchesGets?: boolean
+  /** Present while the member runs on this thread. */
+  readonly [READ_AT_ONCE]?: ImmediateReader | undefined
   /** The most watches that the application may have open. Default: no limit. */
   readonly maxWatches?: number
   /** Starts one attempt. At most one handler is called, once, and never synchronously. */
