@@ -48,5 +48,14 @@ for (const name of [...flags.sides.split(','), ...(flags.beside === undefined ? 
   }
   sides.set(name, side)
 }
-await compare(sides, [['replica', 'hashicorp'], ['once', 'hashicorp'], ['once', 'replica'], ['replica', 'beside']], flags)
+await compare(
+  sides,
+  [
+    ['replica', 'hashicorp'],
+    ['once', 'hashicorp'],
+    ['once', 'replica'],
+    ['replica', 'beside'],
+  ],
+  flags,
+)
 process.exit()

@@ -49,5 +49,13 @@ for (const name of [...flags.sides.split(','), ...(flags.beside === undefined ? 
   sides.set(name, startSide([[process.execPath, join(root, 'bench/load/single-app.mjs'), ...(await deploy(name)), String(keys)]]))
 // A side responds once it has written its keys.
 for (const side of sides.values()) await side('get:1', 1)
-await compare(sides, [['balsa', 'sqlite'], ['balsa', 'valkey'], ['balsa', 'beside']], flags)
+await compare(
+  sides,
+  [
+    ['balsa', 'sqlite'],
+    ['balsa', 'valkey'],
+    ['balsa', 'beside'],
+  ],
+  flags,
+)
 process.exit()

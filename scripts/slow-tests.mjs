@@ -23,6 +23,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/etcd-watches.test.ts',
   'packages/balsa/src/expiring-keys.test.ts',
   'packages/balsa/src/failed-storage.test.ts',
+  'packages/balsa/src/immediate-gets.test.ts',
   'packages/balsa/src/jobs/features.test.ts',
   'packages/balsa/src/jobs/queue.test.ts',
   'packages/balsa/src/jobs/quota.test.ts',

@@ -16,7 +16,13 @@ function unpackSources() {
   const mirrors = execFileSync('apt-get', ['indextargets', '--format', '$(REPO_URI)', 'Label: Debian'], { encoding: 'utf8' })
   if (mirrors === '') throw new Error('apt knows no Debian mirror: run `apt-get update`, or leave hashicorp out with --sides')
   writeFileSync(join(CACHE, 'sources.list'), `deb ${mirrors.split('\n')[0]} trixie main\n`)
-  const paths = { 'Etc::SourceList': join(CACHE, 'sources.list'), 'Etc::SourceParts': '-', State: CACHE, 'State::status': '/dev/null', Cache: CACHE }
+  const paths = {
+    'Etc::SourceList': join(CACHE, 'sources.list'),
+    'Etc::SourceParts': '-',
+    State: CACHE,
+    'State::status': '/dev/null',
+    Cache: CACHE,
+  }
   const options = ['-qq', ...Object.entries(paths).flatMap(([name, path]) => ['-o', `Dir::${name}=${path}`])]
   execFileSync('apt-get', [...options, 'update'])
   execFileSync('apt-get', [...options, 'install', '--download-only', '--no-install-recommends', 'golang-github-hashicorp-raft-boltdb-dev'])

@@ -49,7 +49,8 @@ it.each([
   ['openStore', async () => (await opened()).store],
   ['testStore', testStore],
 ])('a loop of gets on %s lets a timer write', async (_, open) => {
-  await using store = await open()
+  const store = await open()
+  onTestFinished(() => store.close())
   setTimeout(() => void store.put('flag', 'set'), 5)
   let polls = 0
   while (polls < 1e7 && (await store.get('flag')) === null) polls++
@@ -68,7 +69,8 @@ it('yields after a few gets if the caller computes between them', async () => {
 })
 
 it('hides a cached key when it expires, and reports the time left after a renewal', async () => {
-  await using store = await testStore()
+  const store = await testStore()
+  onTestFinished(() => store.close())
   await store.put('k', 'v', { ttlMs: 600_000 })
   await store.get('k')
   const lease = (await store.get('k'))?.lease ?? 0n

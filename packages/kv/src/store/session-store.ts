@@ -547,10 +547,11 @@ const hasWindow = (options: unknown): options is WindowOptions => typeof options
 
 /** Whether a call has no options. An instance of a class may have inherited ones. */
 const isEmpty = (options: unknown): boolean =>
-  options === NO_OPTIONS || (typeof options === 'object' &&
-  options !== null &&
-  Object.getPrototypeOf(options) === Object.prototype &&
-  Object.getOwnPropertyNames(options).length === 0)
+  options === NO_OPTIONS ||
+  (typeof options === 'object' &&
+    options !== null &&
+    Object.getPrototypeOf(options) === Object.prototype &&
+    Object.getOwnPropertyNames(options).length === 0)
 
 /** Throws if the state machine would refuse this command regardless of its state. */
 function requireAllowed(command: Draft, backend: StoreBackend): void {

@@ -66,8 +66,8 @@ export class CacheWorkload implements ExclusiveWorkload {
       const [store, prefix, draw] = [random.pick(this.#stores), random.pick(GROUPS), random.next()]
       const [keys, value] = [keysOf(prefix), String(++this.#values)]
       const key = random.pick(keys)
-      const grown = members.serving.find(({ replica }) => replica.role === 'leader' && replica.status().configuration.voters.length === 3)
-      if (local !== null && grown !== undefined && !hasGrown) {
+      const grown = local === null || hasGrown ? undefined : leaderOfThree(members)
+      if (grown !== undefined) {
         hasGrown = true
         world.coverage.hit('single node with a cache has grown')
         return this.#missWrite(world, this.#stores[grown.replica.id - 1] ?? store, key, value, 2 * DEADLINE_MS)
@@ -156,6 +156,13 @@ function grow(world: World, members: KvMembers): void {
   const missing = world.members.find(({ id }) => !listed.some((member) => member.id === id))
   if (missing === undefined) return
   leader?.changeMembership([{ type: 'add', member: memberOf(missing.id), promote: true, witness: false }]).catch(() => undefined)
+}
+
+/** Returns the leader, once all three members know that the other two can elect a new one. */
+function leaderOfThree({ serving }: KvMembers): KvMember | undefined {
+  const configurations = serving.map(({ replica }) => replica.status().configuration)
+  const settled = configurations.filter(({ voters, votersOutgoing }) => voters.length === 3 && votersOutgoing.length === 0)
+  return settled.length === 3 ? serving.find(({ replica }) => replica.role === 'leader') : undefined
 }
 
 /** Lets a connection also read at once from the process that first serves it, as a store on the member's thread does. */
