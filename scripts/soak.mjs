@@ -1,13 +1,14 @@
 // @ts-check
-/** Makes `npm run soak` resumable. A suite's progress is kept for one state of the files that it reads, so a change starts it again. */
+/** Makes `npm run soak` resumable. A suite that has passed counts for the whole release, so that a late fix does not restart the soak. */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { isBuilt } from './build-stamp.mjs'
 import { root } from './processes.mjs'
+import { VERSION } from './version.mjs'
 
-/** @typedef {{ folder: string, seed: string }} Progress The first seed differs for each state of those files. */
+/** @typedef {{ folder: string, seed: string, commit: string }} Progress The first seed differs for each state of the source. */
 
 /** @type {Buffer | undefined} */
 let firstState
@@ -24,36 +25,33 @@ export function stateOf(ignored, checkout = root) {
   return hash.digest()
 }
 
-/** @param {readonly string[]} ignored @returns {Progress} */
-function progressWithout(ignored) {
+/** The folder is in git's directory, where it outlasts the gate's `npm ci`. @returns {Progress} */
+function progressOfRelease() {
   const whole = stateOf([])
   firstState ??= whole
-  if (!whole.equals(firstState)) throw new Error('the checkout has changed since the soak built it: start it again')
+  if (!whole.equals(firstState)) throw new Error('the checkout has changed since the soak built it: resume it with `npm run soak`')
   if (!isBuilt(root)) throw new Error('the build is not that of this checkout: run `npm run build`')
-  const state = stateOf(ignored)
-  const folder = join(root, 'node_modules/.cache/balsa-soak', state.toString('hex', 0, 6))
+  const git = (/** @type {string[]} */ ...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim()
+  const folder = resolve(root, git('rev-parse', '--git-common-dir'), 'balsa-soak', VERSION)
   mkdirSync(folder, { recursive: true })
-  return { folder, seed: String(1_000_000 + (state.readUInt32BE() % 999_000_000)) }
+  const source = stateOf(['tests/', '*.test.ts', '*.md'])
+  return { folder, seed: String(1_000_000 + (source.readUInt32BE() % 999_000_000)), commit: git('describe', '--always', '--dirty') }
 }
 
-const progressOfCheckout = () => progressWithout([])
-
-/** A simulation gives the same result for the same source and seed, so a change to tests or documents keeps its progress. */
-export const progressOfSource = () => progressWithout(['tests/', '*.test.ts', '*.md'])
-
 /**
- * A suite that does not run again once it has passed.
+ * A suite that has passed runs again only if the command names it.
  * @param {string} name @param {(progress: Progress) => import('./suites.mjs').Suite['run']} runnerOf
  * @returns {import('./suites.mjs').Suite}
  */
-export const resumable = (name, runnerOf, progressOf = progressOfCheckout) => ({
+export const resumable = (name, runnerOf, progressOf = progressOfRelease) => ({
   name,
-  async run() {
+  async run(isNamed = false) {
     const progress = progressOf()
     const marker = join(progress.folder, `${name}.passed`)
-    if (existsSync(marker)) return { passed: 1, failed: 0, output: 'passed in an earlier run' }
+    if (!isNamed && existsSync(marker)) return { passed: 1, failed: 0, output: '', passedOn: readFileSync(marker, 'utf8') }
+    rmSync(marker, { force: true })
     const counts = await runnerOf(progress)()
-    if (counts.failed === 0) writeFileSync(marker, counts.output)
+    if (counts.failed === 0) writeFileSync(marker, progress.commit)
     return counts
   },
 })

@@ -11,6 +11,7 @@ import { root, run, tool } from './processes.mjs'
  * @property {number} failed
  * @property {string} output
  * @property {string} [failures] the part of the output that is about failures
+ * @property {string} [passedOn] the commit on which a soak suite has passed, if it did not run now
  * @property {string[]} [skipped] the names of the tests for which this machine lacks something
  * @property {{ file: string, elapsedMs: number }[]} [times]
  */

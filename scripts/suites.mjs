@@ -6,13 +6,13 @@
 import { join } from 'node:path'
 import { SUITES as COMPAT_SUITES } from '../tests/compat/suites.mjs'
 import { SLOW_SCENARIOS, SLOW_TESTS, SOAK_SCENARIOS, SOAK_TESTS } from './slow-tests.mjs'
-import { progressOfSource, resumable } from './soak.mjs'
+import { resumable } from './soak.mjs'
 import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
 
 /**
  * @typedef {object} Suite
  * @property {string} name
- * @property {() => Promise<import('./suite-runners.mjs').Counts>} run
+ * @property {(isNamed?: boolean) => Promise<import('./suite-runners.mjs').Counts>} run
  * @property {boolean} [overlaps] the next suite begins without waiting for this one
  * @property {boolean} [waits] it begins only when all earlier suites have ended
  */
@@ -90,7 +90,7 @@ const processTestsOn = (release) =>
 
 /** @param {import('./soak.mjs').Progress} progress */
 const freshSeeds = ({ seed, folder }) =>
-  program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, 'seeds')), SOAK)
+  program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, `seeds-${seed}`)), SOAK)
 
 /** The tests that the gate leaves out, because they take long and rarely fail. @type {readonly Suite[]} */
 export const longSuites = [
@@ -106,8 +106,8 @@ export const soakSuites = [
   BUILD,
   ...longSuites.map(({ name, run }) => resumable(`soak-${name}`, () => run)),
   ...['24', 'newest'].map((release) => resumable(`node-${release}`, () => processTestsOn(release))),
-  resumable('fresh-seeds', freshSeeds, progressOfSource),
-  resumable('fresh-lab', ({ seed }) => program(lab('--seed', seed, '--repeat', '10'), SOAK), progressOfSource),
+  resumable('fresh-seeds', freshSeeds),
+  resumable('fresh-lab', ({ seed }) => program(lab('--seed', seed, '--repeat', '10'), SOAK)),
   resumable('all-mutants', () => program(script('mutants', '--no-build', '--no-table'), SOAK)),
   ...Object.keys(COMPAT_SUITES).map((name) => resumable(`compat-${name}`, () => program(script('compat', name), SOAK))),
 ]

@@ -27,7 +27,7 @@ const suites = wanted.length > 0 ? all.filter((suite) => wanted.includes(suite.n
 /** @param {import('./suites.mjs').Suite} suite @returns {Promise<import('./suite-runners.mjs').Counts>} */
 async function runSuite(suite) {
   try {
-    return await suite.run()
+    return await suite.run(wanted.length > 0)
   } catch (error) {
     return { passed: 0, failed: 1, output: error instanceof Error ? `${error.stack}\n` : String(error) }
   }
@@ -60,6 +60,7 @@ async function runAndReport(suite) {
     `${verdict}  ${suite.name.padEnd(12)} ${String(counts.passed).padStart(5)} passed ${String(counts.failed).padStart(4)} failed  ${elapsed.padStart(8)}` +
       (skipped.length > 0 ? `  ${skipped.length} skipped on this machine` : ''),
   )
+  if (counts.passedOn !== undefined) console.log(`      on ${counts.passedOn}; to repeat it: npm test -- ${suite.name}`)
   for (const name of skipped) console.log(`      skipped: ${name}`)
   times.push(...(counts.times ?? []))
   passed += counts.passed

@@ -79,14 +79,17 @@ describe('suites', () => {
     const result = await program(script(`${child}; process.exit(0)`), { deadlineMs: 20_000 })()
     expect(result).toEqual({ passed: 1, failed: 0, output: '' })
   })
-  it('a soak repeats a suite until it has passed, and then skips it', async () => {
+  it('a soak repeats a suite until it has passed, and then only if it is named', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'balsa-soak-'))
     onTestFinished(() => rmSync(folder, { recursive: true }))
-    const progress = () => ({ folder, seed: '1' })
-    const failures = async (name: string, code: number) =>
-      (await resumable(name, () => program(script(`process.exit(${code})`)), progress).run()).failed
+    let commits = 0
+    const progress = () => ({ folder, seed: '1', commit: `commit ${++commits}` })
+    const failures = async (name: string, code: number, isNamed = false) =>
+      (await resumable(name, () => program(script(`process.exit(${code})`)), progress).run(isNamed)).failed
     expect([await failures('a', 1), await failures('a', 1), await failures('a', 0), await failures('a', 1)]).toEqual([1, 1, 0, 0])
     expect(await failures('b', 1)).toBe(1)
+    expect(await resumable('a', () => program([]), progress).run()).toMatchObject({ passedOn: 'commit 3' })
+    expect([await failures('a', 1, true), await failures('a', 1)]).toEqual([1, 1])
   })
   it('a soak notices a changed, a staged and a new file, unless the suite ignores it', () => {
     const folder = mkdtempSync(join(tmpdir(), 'balsa-soak-'))
