@@ -32,7 +32,7 @@ it.each(Object.entries(ENTRY_POINTS))('%s waits for a locked data directory, up 
   onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
   const open = (options = {}) => entryPoint({ dataDir, ...options }, ports)
   const first = await open()
-  await expect(open()).rejects.toMatchObject({ code: 'LOCKED', hint: expect.stringContaining('docs/recipes/nextjs.md') })
+  await expect(open()).rejects.toMatchObject({ code: 'LOCKED', hint: expect.stringContaining('shared: true') })
   await expect(open({ waitForDataDirMs: -1 })).rejects.toMatchObject({ code: 'CONFIG' })
 
   const successors = [1, 2].map(async () => (await open({ waitForDataDirMs: 100_000 })).close())

@@ -9,6 +9,8 @@ import { rotatingLookup } from './rotating-lookup.js'
 /** Certificates for a client port, or `connect` to authenticate at a peer port with the cluster's secret. */
 export interface DialOptions extends TlsOptions {
   readonly connect?: Connect
+  /** Stands in for an endpoint that is not `host:port`. Only with `connect`. */
+  readonly address?: string
 }
 
 /** The flow-control window of a stream. It bounds the memory that a slow watch reader uses. */
@@ -26,8 +28,9 @@ export class NodeHttp2Dialer implements Http2Dialer {
   }
 
   dial(endpoint: string, handlers: Http2SessionHandlers): Http2Session {
-    const text = /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`
-    if (URL.canParse(text)) return new NodeSession(new URL(text), this.#tls(), this.#lookup, handlers)
+    const tls = this.#tls()
+    const text = /^https?:\/\//.test(endpoint) ? endpoint : `http://${tls.address ?? endpoint}`
+    if (URL.canParse(text)) return new NodeSession(new URL(text), tls, this.#lookup, handlers)
     setImmediate(() => handlers.onClose(`${endpoint} is not an address`))
     return { open: (_fields, stream) => deadStream(stream, 'no connection'), ping: () => undefined, close: () => undefined }
   }
@@ -146,11 +149,16 @@ class NodeStream implements Http2Stream {
   constructor(stream: ClientHttp2Stream, handlers: Http2StreamHandlers, isUnprocessed: (stream: ClientHttp2Stream) => boolean) {
     this.#stream = stream
     let reason = 'the stream ended without a status'
+    // Over a stream that is not a socket, Node.js emits data ahead of the headers that arrived with it.
+    let early: Buffer[] | null = []
     stream.on('response', (headers) => {
       if (!this.#cancelled) handlers.onHeaders(flat(headers))
+      for (const bytes of early ?? []) if (!this.#cancelled) handlers.onData(bytes)
+      early = null
     })
     stream.on('data', (bytes: Buffer) => {
-      if (!this.#cancelled) handlers.onData(bytes)
+      if (early !== null) early.push(bytes)
+      else if (!this.#cancelled) handlers.onData(bytes)
     })
     let trailers: HeaderFields | null = null
     // Hold the trailers until `end`. Node.js emits them ahead of unread data, and drops that data if the connection ends, so a status could

@@ -22,7 +22,8 @@ export function openStore(options: MemberOrClientOptions): Promise<ManagedStore>
  *
  * With `id` and `members`, this instance is a member of a replicated store, runs in a worker thread and opens one port. The promise
  * resolves when a majority of the members is running and this instance has caught up. Without them, the store is a single node.
- * Its directory can later grow into a cluster, or be served by `balsad` with default flags.
+ * Its directory can later grow into a cluster, or be served by `balsad` with default flags. With `shared`, every process on the
+ * machine can open it.
  *
  * @throws BalsaError INVALID or CONFIG for bad options; DEADLINE or ABORTED, naming the missing peers; DATA_DIRECTORY, LOCKED,
  * IDENTITY_MISMATCH, NEWER_VERSION, CORRUPT, MISSING_SEGMENT, DISK_FULL or IO_ERROR for the directory; REMOVED or DISK_REPLACED
@@ -39,7 +40,7 @@ export function openStore(options: OpenStoreOptions): Promise<ManagedStore>
 export async function openStore(given: OpenStoreOptions | MemberOrClientOptions): Promise<ManagedStore> {
   const options = given as OpenStoreOptions
   const settings = isUnlistedClient(options) ? null : readStoreOptions(options)
-  const { signal = new AbortController().signal, worker = true } = options
+  const { signal = new AbortController().signal } = options
   const { logger } = boundLogger(options)
   if (signal.aborted) throw new BalsaError('ABORTED', 'openStore was aborted before it began', { cause: signal.reason })
   const warn = (message: string): void => (logger === undefined ? process.emitWarning(message, 'BalsaWarning') : logger.warn({}, message))
@@ -47,7 +48,7 @@ export async function openStore(given: OpenStoreOptions | MemberOrClientOptions)
     return openGuarded(async () => (await import('./embedded/client-store.js')).ClientStore.open(options, { signal, logger, warn }))
   if (settings.dataDir === ':memory:') warn('openStore: ":memory:" names a directory on disk. For a store in memory, call testStore().')
   return openGuarded(async () => {
-    const member = await openMember(settings, { signal, logger, warn }, worker)
+    const member = await openMember(settings, { signal, logger, warn }, options)
     try {
       return new ManagedStore(member, options, undefined, warn)
     } catch (error) {
@@ -58,14 +59,16 @@ export async function openStore(given: OpenStoreOptions | MemberOrClientOptions)
 }
 
 /** Starts the member. The server's code is imported here, on first use, and only into the thread that runs it. */
-async function openMember(settings: StoreSettings, context: OpenContext, worker: boolean): Promise<MemberHandle> {
+async function openMember(
+  settings: StoreSettings,
+  context: OpenContext,
+  { worker = true, shared = false }: OpenStoreOptions,
+): Promise<MemberHandle> {
   if (settings.cluster !== null) return (await import('./embedded/member-thread.js')).MemberThread.open(settings, context, worker)
-  const [{ startMember }, { manage }] = await Promise.all([import('./embedded/start-member.js'), import('./embedded/management.js')])
-  const member = await startMember(settings, context)
-  return {
-    stopped: member.stopped,
-    connect: () => member.service.connect(),
-    manage: (request) => manage(member, request),
-    close: () => member.close(),
+  if (shared) {
+    const member = await (await import('./embedded/shared/shared-member.js')).SharedMember.open(settings, context, worker)
+    if (member !== null) return member
+    context.warn(`openStore: the file system of ${settings.dataDir} has no sockets, so only one process at a time can open the store.`)
   }
+  return (await import('./embedded/single-node.js')).openSingleNode(settings, context)
 }

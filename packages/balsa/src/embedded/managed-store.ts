@@ -8,7 +8,7 @@ import {
   type SessionStoreOptions,
   type StoreBackend,
 } from '@balsa/kv'
-import { CachingBackend } from '@balsa/kv/internal'
+import { CachingBackend, drawIncarnationToken, Incarnation, type LockLedger } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'
 import type { ManagementRequest } from './management.js'
@@ -18,6 +18,12 @@ import type { OpenStoreOptions } from './store-options.js'
 
 /** The member behind a store, on this thread or another. */
 export interface MemberHandle extends Required<LocalMember> {
+  /** Default: the member's only opening. */
+  readonly incarnation?: Incarnation
+  /** Set for a single node on disk. */
+  readonly lockLedger?: LockLedger
+  /** Set for a shared store. Says what its requests are waiting for. */
+  obstacle?(): BalsaError | undefined
   manage(request: ManagementRequest): Promise<unknown>
 }
 
@@ -27,6 +33,15 @@ interface ClusterHandle extends Pick<MemberHandle, 'stopped' | 'manage'> {
 }
 
 const DEFAULT_DEADLINE_MS = 10_000
+
+function backendOf(
+  member: MemberHandle,
+  { members }: Partial<OpenStoreOptions>,
+  ports: ConstructorParameters<typeof LocalBackend>[1],
+): StoreBackend {
+  if (member.obstacle === undefined) return members === undefined ? new LocalBackend(member, ports) : new CachingBackend(member, ports)
+  return Object.defineProperty(new CachingBackend(member, ports), 'obstacle', { get: () => member.obstacle?.() })
+}
 
 /** The store that `openStore` returns: the key/value API, plus calls to manage this instance's cluster. */
 export class ManagedStore extends SessionStore implements MembershipCalls {
@@ -48,11 +63,15 @@ export class ManagedStore extends SessionStore implements MembershipCalls {
   ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
     const ports = { ...session, random: new NodeRandom() }
-    const Backend = options.members === undefined ? LocalBackend : CachingBackend
-    super('backend' in member ? member.backend : new Backend(member, { ...ports, warn }), {
-      jobs: { ...NODE_JOB_PORTS, member: options.id ?? '' },
+    const name = options.id ?? ''
+    const own: Partial<MemberHandle> = member
+    const { incarnation = new Incarnation(drawIncarnationToken(ports.random), name), lockLedger } = own
+    super('backend' in member ? member.backend : backendOf(member, options, { ...ports, warn }), {
+      jobs: { ...NODE_JOB_PORTS, member: name, incarnation },
+      lockLedger,
       ...ports,
       deadlineMs,
+      strictOrder: options.strictOrder ?? false,
       maxTxnOperations,
     })
     this.isClient = 'backend' in member

@@ -4,7 +4,7 @@ import { ServerConnection } from '@balsa/client'
 import { NodeClock } from '@balsa/host'
 import { hasRoomForThread, mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
 import type { LocalChannel } from '@balsa/kv'
-import { BalsaError, type Connection, type ConnectionHandlers } from '@balsa/raft'
+import { BalsaError, type Clock, type Connection, type ConnectionHandlers } from '@balsa/raft'
 import type { MemberHandle } from './managed-store.js'
 import type { ManagementRequest } from './management.js'
 import type { OpenContext } from './opening.js'
@@ -58,9 +58,26 @@ async function startWorker(port: MessagePort): Promise<Worker | string> {
   return worker.once('online', () => starting.delete(worker)).once('exit', () => starting.delete(worker))
 }
 
-/** The application's handle to a cluster member in a worker thread. The thread keeps heartbeats going while the application is busy. */
+/** Speaks the native protocol to a member on this machine. */
+export function localChannel(clock: Clock, dial: (handlers: ConnectionHandlers) => Connection): LocalChannel {
+  return new ServerConnection({
+    endpoint: 'embedded member',
+    dialer: { dial: (_endpoint, handlers) => dial(handlers) },
+    clock,
+    crc32: noChecksum,
+    // Disable both limits: the connection already reports a dead member, and the store already limits its calls in flight.
+    connectTimeoutMs: Number.POSITIVE_INFINITY,
+    maxBufferedBytes: Number.POSITIVE_INFINITY,
+    onWelcome: () => undefined,
+    onClosed: () => undefined,
+  })
+}
+
+/** The application's handle to a member in a worker thread. The thread keeps heartbeats going while the application is busy. */
 export class MemberThread implements MemberHandle {
   readonly stopped: Promise<BalsaError | null>
+  /** The name at which a shared store's member listens. Empty for other members. */
+  socketName = ''
   readonly #control: MessagePort
   readonly #worker: Worker | null
   readonly #context: OpenContext
@@ -92,7 +109,7 @@ export class MemberThread implements MemberHandle {
     if (context.signal.aborted) abort()
     context.signal.addEventListener('abort', abort)
     try {
-      await thread.#call({ type: 'open', settings, logs: context.logger !== undefined })
+      thread.socketName = (await thread.#call({ type: 'open', settings, logs: context.logger !== undefined })) as string
       return thread
     } catch (error) {
       await thread.close()
@@ -103,17 +120,7 @@ export class MemberThread implements MemberHandle {
   }
 
   connect(): LocalChannel {
-    return new ServerConnection({
-      endpoint: 'embedded member',
-      dialer: { dial: (_endpoint, handlers) => this.#dial(handlers) },
-      clock: this.#clock,
-      crc32: noChecksum,
-      // Disable both limits: the message port already reports a dead thread, and the store already limits its calls in flight.
-      connectTimeoutMs: Number.POSITIVE_INFINITY,
-      maxBufferedBytes: Number.POSITIVE_INFINITY,
-      onWelcome: () => undefined,
-      onClosed: () => undefined,
-    })
+    return localChannel(this.#clock, (handlers) => this.dial(handlers))
   }
 
   manage(request: ManagementRequest): Promise<unknown> {
@@ -130,7 +137,7 @@ export class MemberThread implements MemberHandle {
     }
   }
 
-  #dial(handlers: ConnectionHandlers): Connection {
+  dial(handlers: ConnectionHandlers): Connection {
     const { port1: local, port2: port } = new MessageChannel()
     readPort(local, handlers)
     if (this.#gone === null) this.#send({ type: 'connect', port }, [port])

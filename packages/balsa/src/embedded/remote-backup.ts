@@ -7,9 +7,9 @@ import type { BackupInfo } from './management-types.js'
 import type { BackupRequest } from './membership-calls.js'
 import { publishBackup } from './save-backup.js'
 
-/** Saves a backup from the member whose peer port is `endpoint`. */
+/** Saves a backup from the member that `access` reaches at `endpoint`. */
 export async function saveRemoteBackup(
-  access: SecretAccess,
+  access: Pick<SecretAccess, 'connect'> & { readonly clientOptions: Pick<SecretAccess['clientOptions'], 'clock' | 'random'> },
   endpoint: string,
   request: BackupRequest,
   signal: AbortSignal,

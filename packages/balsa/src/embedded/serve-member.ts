@@ -2,6 +2,7 @@ import type { MessagePort } from 'node:worker_threads'
 import { invariant } from '@balsa/raft'
 import type { Logger, Member } from '@balsa/server'
 import { manage } from './management.js'
+import { type HostedMember, hostMember } from './shared/member-host.js'
 import { startMember } from './start-member.js'
 import { type FromMember, noChecksum, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
 
@@ -11,21 +12,25 @@ export function serveMember(control: MessagePort): void {
   const send = (message: FromMember): void => control.postMessage(message)
   const log = (level: keyof Logger) => (fields: object, message: string) => send({ type: 'log', level, fields, message })
   let member: Member | null = null
+  let hosted: HostedMember | undefined
 
   async function run(call: ThreadCall): Promise<unknown> {
-    if (call.type === 'close') return member?.close()
+    if (call.type === 'close') return (hosted ?? member)?.close()
     if (call.type === 'manage') {
       invariant(member !== null, 'management calls arrive only after the member has opened')
       return manage(member, call.request)
     }
     const logger = call.logs ? { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') } : undefined
-    member = await startMember(call.settings, { signal: opening.signal, logger, warn: (message) => send({ type: 'warning', message }) })
+    const context = { signal: opening.signal, logger, warn: (message: string) => send({ type: 'warning', message }) }
+    const { settings } = call
+    if (settings.opener !== undefined) hosted = await hostMember(settings, settings.opener, context)
+    member = hosted?.member ?? (await startMember(settings, context))
     void member.stopped.then((error) => {
       send({ type: 'stopped', error: error === null ? null : toPlain(error) })
       // End the open watches, which would otherwise not notice the stop.
       member?.service.native.drain()
     })
-    return undefined
+    return hosted?.socketName ?? ''
   }
 
   function accept(port: MessagePort): void {

@@ -13,10 +13,15 @@ type CommonOptions = Omit<MemberOptions, 'name' | 'clusterId' | 'memberId' | 'me
 
 const UNUSED = { host: '127.0.0.1', port: 0 }
 
-export const startMember = (settings: StoreSettings, context: OpenContext): Promise<Member> =>
-  withCredentials(settings, context, (cluster, client) => start({ ...settings, cluster }, client, context))
+export const startMember = (settings: StoreSettings, context: OpenContext, hooks: EmbeddingOptions = {}): Promise<Member> =>
+  withCredentials(settings, context, (cluster, client) => start({ ...settings, cluster }, client, context, hooks))
 
-async function start(settings: StoreSettings, source: TlsSource | undefined, context: OpenContext): Promise<Member> {
+async function start(
+  settings: StoreSettings,
+  source: TlsSource | undefined,
+  context: OpenContext,
+  hooks: EmbeddingOptions,
+): Promise<Member> {
   const { logger, warn } = context
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
   const { cluster, waitForDataDirMs = 0, tuning } = settings
@@ -24,6 +29,7 @@ async function start(settings: StoreSettings, source: TlsSource | undefined, con
   const options: MemberOptions & EmbeddingOptions & Pick<StoreSettings, 'openTimeoutMs'> = {
     ...commonOptions(settings, context),
     ...soleMember(),
+    ...hooks,
     name: cluster?.own.name ?? DEFAULT_IDENTITY.name,
     clientTls: source === undefined ? null : { source, demandCertificate: true },
     waitForDataDirMs,

@@ -12,11 +12,17 @@ import {
   requireMutualTls,
 } from '../cluster-options.js'
 import { DEFAULT_OPEN_TIMEOUT_MS } from './opening.js'
+import type { Opener } from './shared/openings.js'
 
 /** Options of `openStore`. A single node needs only `dataDir`. */
 export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'>> {
-  /** The directory for the store's files. It is created if it is missing. One process at a time can use it. */
+  /** The directory for the store's files. It is created if it is missing. Without `shared`, one process at a time can use it. */
   readonly dataDir: string
+  /**
+   * Lets any number of processes and threads of one user open this single node, if they all set it. One of them runs the member, with its
+   * options, and another takes over when it closes or dies. It cannot be combined with `members`. Default false.
+   */
+  readonly shared?: boolean
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
   /**
@@ -42,6 +48,8 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly openTimeoutMs?: number
   /** The time limit of each call, in ms. Default 10,000. */
   readonly deadlineMs?: number
+  /** Keeps the order of writes across keys even while one waits for a busy key, which then delays all later writes. Default false. */
+  readonly strictOrder?: boolean
   /** The log size that triggers a snapshot, in bytes; -1 = never. Default 64 MiB. */
   readonly maxLogBytes?: number
   /** The disk space for old revisions, in bytes; at least 1 MiB. Default: 2 GiB, or no limit with `autoCompaction`. */
@@ -66,7 +74,7 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly electionTimeoutMs?: number
   /** The highest cluster version to use. 1 keeps the directory readable by release 0.1.0. Default: the newest. */
   readonly maxClusterVersion?: number
-  /** False runs a cluster member on the calling thread, where a blocked event loop can cause elections. Default true. */
+  /** False runs a clustered or shared member on the calling thread, where a blocked event loop affects the others. Default true. */
   readonly worker?: boolean
   /** Receives the member's log. A pino or Fastify logger works. Default: a cluster member's errors become process warnings. */
   readonly logger?: Logger
@@ -87,6 +95,7 @@ const TUNING = ['maxLogBytes', 'maxHistoryBytes', 'maxTxnOperations', 'maxCluste
 
 const OPTIONS: OptionKinds<OpenStoreOptions> = {
   dataDir: 'string',
+  shared: 'boolean',
   waitForDataDirMs: 'number',
   requireVolume: 'boolean',
   ...CLUSTER_OPTIONS,
@@ -95,6 +104,7 @@ const OPTIONS: OptionKinds<OpenStoreOptions> = {
   signal: 'signal',
   openTimeoutMs: 'number',
   deadlineMs: 'number',
+  strictOrder: 'boolean',
   maxLogBytes: 'number',
   maxHistoryBytes: 'number',
   autoCompaction: 'object',
@@ -123,6 +133,8 @@ type SpaceLimits = Pick<MemberOptions, 'autoCompaction' | 'quotaBackendBytes'>
 /** Validated options as plain data, which can be sent to a worker thread. */
 export interface StoreSettings {
   readonly dataDir: string
+  /** The opening of a shared store that starts the member. */
+  readonly opener?: Opener
   /** Null for a single node. */
   readonly cluster: Cluster | null
   readonly client: {
@@ -139,6 +151,7 @@ export interface StoreSettings {
 /** Whether the options make this instance a client. If so, validates those that a client uses. Throws INVALID or CONFIG. */
 export function isUnlistedClient(options: OpenStoreOptions): boolean {
   checkOptions('openStore', options, OPTIONS)
+  requireSingleIfShared(options)
   const { clientIfUnlisted, members, id, joinAs, secret } = options
   if (clientIfUnlisted !== true || members === undefined) return false
   // Members check this too, so that the mistake shows before the first client is needed.
@@ -148,6 +161,13 @@ export function isUnlistedClient(options: OpenStoreOptions): boolean {
   requirePositiveLimits('openStore', options)
   requireLogger('openStore', options.logger, 'INVALID')
   return true
+}
+
+function requireSingleIfShared(options: OpenStoreOptions): void {
+  const name = options.members === undefined ? CLUSTER_ONLY.find((each) => options[each] !== undefined) : 'members'
+  if (options.shared !== true || name === undefined) return
+  const hint = 'Only a single node can be shared. Beside a member of a cluster, open the store with clientIfUnlisted.'
+  throw configError(`openStore: shared cannot be combined with ${name}`, hint)
 }
 
 /** Validates the options of `openStore`. Throws INVALID, CONFIG or DATA_DIRECTORY. */

@@ -23,7 +23,7 @@ export type FromMember =
   | { readonly type: 'stopped'; readonly error: PlainError | null }
 
 /** A BalsaError as plain data. Structured cloning of the error itself would drop its class, code and hint. */
-interface PlainError {
+export interface PlainError {
   readonly code: ErrorCode
   readonly message: string
   readonly hint: string | undefined

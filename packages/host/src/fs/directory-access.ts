@@ -11,6 +11,9 @@ import { denialError, isDenial, isPermitted, isRestricted, notPermitted, require
 import { isClaim } from './lock-claim.js'
 import { NodeFileSystem } from './node-file-system.js'
 
+/** See sockets-directory.ts. */
+export const SOCKETS_FOLDER = 'balsa-sockets'
+
 const OPEN_TO_OTHERS = 0o077
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
@@ -101,7 +104,7 @@ export async function restrictAccess(directory: string): Promise<string[]> {
   const user = currentUser()
   if (user === undefined) return []
   if (user === 0) await refuseRootOnUserData(directory)
-  const names = (await fs.readdir(directory)).filter((name) => !isVolumeEntry(name))
+  const names = (await fs.readdir(directory)).filter((name) => !isVolumeEntry(name) && name !== SOCKETS_FOLDER)
   const own = names.filter((name) => OWN_ENTRY.test(name))
   const before = await fs.stat(directory)
   // A directory that also serves another purpose, such as /tmp or a project folder, keeps its mode.

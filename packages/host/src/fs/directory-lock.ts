@@ -32,6 +32,7 @@ const WATCH_INTERVAL_MS = 200
 const TRUSTED_MS = 10
 /** If a missing claim went unwatched for this long, because the owner was paused, another process may have come and gone. */
 const UNWATCHED_MS = 2000
+const SHARING_HINT = 'To share a single node, give every openStore the option shared: true. See docs/one-machine.md.'
 
 export interface DirectoryLock {
   /** Throws LOCKED if the directory was lost to another process. Call it before every write. */
@@ -145,11 +146,10 @@ function watchClaim(path: string, known: readonly string[], hasSystemLock: boole
 
 async function locked(directory: string, claim = ''): Promise<BalsaError> {
   const hint = claim.startsWith(await ownPrefix())
-    ? 'It is already open in this process: reuse that instance, or close it first. For hot reloading, see docs/recipes/nextjs.md.'
+    ? `It is already open in this process: reuse that instance, or close it first. ${SHARING_HINT}`
     : 'One process per data directory: stop the other process, or use a different directory. ' +
-      'To share its store, give that process a clientAddress and connect to it: see docs/recipes/second-process.md. ' +
       (claim === '' && process.platform !== 'win32' ? 'If a script runs flock on the directory, let it lock another path. ' : '') +
-      'If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). See docs/recipes/pm2.md and docs/recipes/nextjs.md.'
+      `If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). ${SHARING_HINT}`
   return new BalsaError('LOCKED', `${directory} is in use${claim === '' ? '' : ` by process ${pidOf(claim)}`}`, { hint })
 }
 

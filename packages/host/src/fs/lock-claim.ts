@@ -28,7 +28,8 @@ const MAX_SOCKET_PATH_BYTES = 103
 /** With a process ID of ten digits. Connecting to a truncated socket path would fail, so its owner would look dead. */
 const MAX_NAME_BYTES = 37
 const NO_SOCKETS = new Set(['ENOTSUP', 'EOPNOTSUPP', 'EAFNOSUPPORT', 'ENOSYS', 'EPERM', 'EACCES', 'EINVAL', 'EIO'])
-const nullWithoutSockets = (error: Error) => (NO_SOCKETS.has(String(codeOf(error))) ? null : Promise.reject(error))
+export const nullWithoutSockets = (error: Error): Promise<never> | null =>
+  NO_SOCKETS.has(String(codeOf(error))) ? null : Promise.reject(error)
 
 /** Whether a claim's owner still runs. `unknown`: it ran in another container, with no kind of lock that this process can test. */
 type Liveness = 'alive' | 'dead' | 'unknown'
@@ -174,7 +175,7 @@ const whereAmI = async (): Promise<Omit<ClaimRecord, 'hasSystemLock'>> => ({
 })
 
 /** Resolves to `connected` or the error's code. */
-function tryConnect(path: string): Promise<string> {
+export function tryConnect(path: string): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(path)
     socket.once('error', (error) => resolve(String(codeOf(error))))
@@ -186,7 +187,7 @@ function tryConnect(path: string): Promise<string> {
 }
 
 /** Whether the process that had this ID at `timeMs` is still running. Returns true if in doubt. */
-async function hasRunSince(pid: number, timeMs: number): Promise<boolean> {
+export async function hasRunSince(pid: number, timeMs: number): Promise<boolean> {
   try {
     process.kill(pid, 0)
   } catch (error) {

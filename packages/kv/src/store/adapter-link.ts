@@ -1,4 +1,5 @@
 /** What an adapter needs of a store beyond its API: to measure time as the store does, and to finish its work before the store closes. */
+import type { Incarnation } from '../model/incarnation.js'
 
 /** Runs while the store is still open. `close()` waits for it, so it must limit its own time. */
 export type CloseTask = () => Promise<unknown>
@@ -13,6 +14,8 @@ export interface StoreTiming {
 export interface AdapterLink extends StoreTiming {
   /** The tasks that `close()` runs first. */
   readonly closeTasks: Set<CloseTask>
+  /** Undefined for a client. */
+  readonly incarnation?: Incarnation | undefined
 }
 
 /** A registered symbol, because an application's bundler may give the store and an adapter separate copies of this module. */

@@ -195,9 +195,14 @@ export class SessionStore implements Store {
     const jobs = this.#jobs.in(null)
     this.queue = jobs.queue.bind(jobs)
     this.cron = jobs.cron.bind(jobs)
-    this.#coordinator = new Coordinator({ ...this.#multiStep, suspensions })
+    this.#coordinator = new Coordinator({ ...this.#multiStep, suspensions, lockLedger: options.lockLedger })
     const countingClock = suspensions.countingClock()
-    withAdapterLink(this, { closeTasks: this.#closeTasks, deadlineMs: this.#environment.defaultDeadlineMs, now: () => countingClock.now() })
+    withAdapterLink(this, {
+      closeTasks: this.#closeTasks,
+      deadlineMs: this.#environment.defaultDeadlineMs,
+      now: () => countingClock.now(),
+      incarnation: options.jobs?.incarnation,
+    })
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 

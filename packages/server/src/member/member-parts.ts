@@ -1,4 +1,5 @@
 /** Starts a store member: plugs the tables, state machine, listeners and metrics into the member lifecycle of `@balsa/raft`. */
+import type { Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import { crc32, type DataDirectory, NodeClock } from '@balsa/host'
@@ -24,6 +25,7 @@ import {
   waitingForDescriptors,
 } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
+import type { VersionLimit } from '@balsa/service/internal'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
@@ -47,9 +49,11 @@ import { RunningMember } from './running-member.js'
 import { type StartOptions, withProbes } from './slow-start.js'
 
 /** What `openStore` and `balsad` pass to `Member.start` besides their public options. */
-export interface EmbeddingOptions {
+export interface EmbeddingOptions extends VersionLimit {
   /** Called once the directory is locked. Its result replaces the name, ids and members in the options. */
   readonly findPlace?: (ports: NodePorts, probes: Probes | null) => Promise<Place>
+  /** Receives the function that serves a connection like a client port's, with all rights. Called again after each repair. */
+  readonly onServing?: (adopt: (socket: Socket) => Promise<void>) => void
   /** Shows a warning about the data directory. Default: the logger, or a process warning. */
   readonly warn?: (message: string) => void
 }
@@ -132,7 +136,11 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
       signal: given.signal,
       whileOpening,
       open: (context) => openParts(host, context, newest),
-      serve: async (parts, context) => (newest.running = await RunningMember.start(parts, context)),
+      serve: async (parts, context) => {
+        const running = (newest.running = await RunningMember.start(parts, context))
+        given.onServing?.((socket) => running.adopt(socket))
+        return running
+      },
       onStarted: (lifecycle, lock) => ({ lifecycle, lock }),
     }
   })

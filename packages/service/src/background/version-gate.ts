@@ -2,14 +2,20 @@ import { LeaderDuty } from '@balsa/kv'
 import type { Timer } from '@balsa/raft'
 import type { ServiceSettings } from '../service-options.js'
 
+/** An option of the service that only a shared store sets. */
+export interface VersionLimit {
+  /** Returns the highest cluster version that the other processes of this member support. */
+  readonly versionLimit?: () => number
+}
+
 /** Creates the leader's background duty, which raises the cluster version once all members support a higher version. */
-export function leaderDuty(settings: ServiceSettings): LeaderDuty {
+export function leaderDuty(settings: ServiceSettings & VersionLimit): LeaderDuty {
   const { replica, quotaBackendBytes, autoCompaction, maxHistoryBytes } = settings
   const announced = () => replica.status().configuration.members.map(({ id }) => replica.peerVersion(id))
   return new LeaderDuty({
     ...settings,
     // `supportedClusterVersion()` is null while any member is silent. That blocks a raise: it may be restarting on an older release.
-    peerVersions: () => [...announced(), replica.supportedClusterVersion()],
+    peerVersions: () => [...announced(), replica.supportedClusterVersion(), settings.versionLimit?.() ?? Infinity],
     maxHistoryBytes: maxHistoryBytes ?? undefined,
     quotaBytes: quotaBackendBytes,
     hasAutoCompaction: autoCompaction !== null,

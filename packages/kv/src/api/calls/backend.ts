@@ -94,6 +94,8 @@ export interface StoreBackend {
   readonly [READ_AT_ONCE]?: ImmediateReader | undefined
   /** The most watches that the application may have open. Default: no limit. */
   readonly maxWatches?: number
+  /** @internal Says what calls wait for, in the error of one that has timed out. */
+  readonly obstacle?: BalsaError | undefined
   /** Starts one attempt. At most one handler is called, once, and never synchronously. */
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
   /** Starts one attempt of a watch, which may deliver `credit` bytes of events. Handlers are never called synchronously. */

@@ -5,6 +5,7 @@ import { positive } from './selection.js'
 import { Waiting } from './waiting.js'
 import type { KeyValueStore } from '../key-value-store.js'
 import type { CallOptions } from '../store-types.js'
+import type { StoreBackend } from './backend.js'
 import type { Commands } from './commands.js'
 
 /** The dependencies of calls that take several requests. */
@@ -14,11 +15,12 @@ export interface MultiStepEnvironment {
   readonly clock: Clock
   readonly random: Random
   readonly defaultDeadlineMs: number
+  readonly backend?: Partial<StoreBackend>
 }
 
 export type ConvenienceEnvironment = MultiStepEnvironment
 
-type BudgetEnvironment = Pick<MultiStepEnvironment, 'clock' | 'random' | 'defaultDeadlineMs'>
+type BudgetEnvironment = Pick<MultiStepEnvironment, 'clock' | 'random' | 'defaultDeadlineMs' | 'backend'>
 
 const FIRST_BACKOFF_MS = 4
 const BACKOFF_MS_PER_WRITE = 2
@@ -76,8 +78,10 @@ export class Budget {
   }
 
   spent(): BalsaError {
-    return new BalsaError('DEADLINE', `${this.#call} did not finish within ${this.totalMs} ms (${this.#retries} retries)`, {
-      hint: 'Raise deadlineMs, or reduce the number of clients that write this key.',
+    const obstacle = this.#environment.backend?.obstacle
+    const detail = obstacle?.message ?? `${this.#retries} retries`
+    return new BalsaError('DEADLINE', `${this.#call} did not finish within ${this.totalMs} ms (${detail})`, {
+      hint: obstacle?.hint ?? 'Raise deadlineMs, or reduce the number of clients that write this key.',
     })
   }
 

@@ -267,7 +267,7 @@ export class Call extends PendingCall {
 
   #expired(): void {
     this.hasTimedOut = true
-    const cause = this.#lastError ?? this.#owner.blockedBy(this)
+    const cause = this.#environment.backend.obstacle ?? this.#lastError ?? this.#owner.blockedBy(this)
     const isHeld = (this.ticket?.blocker ?? null) !== null
     const reason = `no answer within ${this.deadlineMs} ms${isHeld ? ', as the call still waited for earlier calls of its store' : ''}`
     const text = cause === null ? reason : `${reason}; last error: ${cause.code}: ${cause.message}`

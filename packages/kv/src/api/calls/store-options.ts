@@ -1,5 +1,6 @@
 import type { Clock, Random } from '@balsa/raft'
 import type { JobPorts } from '../../libraries/jobs/types.js'
+import type { LockLedger } from '../../model/lease-ids.js'
 
 export interface SessionStoreOptions {
   readonly clock: Clock
@@ -8,6 +9,8 @@ export interface SessionStoreOptions {
   readonly mirrorClock?: Clock
   /** What queues and schedules need from the host. Without a calendar, `cron` throws UNSUPPORTED. */
   readonly jobs?: JobPorts
+  /** @internal Set by a single node. */
+  readonly lockLedger?: LockLedger | undefined
   /** The default time limit of a call. Default 10,000 ms. */
   readonly deadlineMs?: number
   /** Keeps the order of writes across keys even while one waits for a busy key, which then delays all later writes. Default false. */

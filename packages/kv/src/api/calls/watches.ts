@@ -54,14 +54,16 @@ export class StoreWatches {
   /** Resolves once the watch's start revision is fixed. */
   async start(selection: Selection, given: StartWatchOptions): Promise<WatchCall> {
     checkCall('startWatch', given)
-    const { clock, defaultDeadlineMs } = this.#environment
+    const { clock, backend, defaultDeadlineMs } = this.#environment
     const { deadlineMs = defaultDeadlineMs, ...options } = given
     positive(deadlineMs, 'deadlineMs')
     let settle: (error: BalsaError | null) => void = () => undefined
     const settled = new Promise<BalsaError | null>((resolve) => (settle = resolve))
     const call = this.begin(selection, options, settle)
     if ((options.fromRevision ?? 0) !== 0) settle(null)
-    const timer = Number.isFinite(deadlineMs) ? clock.setTimer(deadlineMs, () => call.end(lateStart(deadlineMs, call.lastError))) : null
+    const timer = Number.isFinite(deadlineMs)
+      ? clock.setTimer(deadlineMs, () => call.end(lateStart(deadlineMs, backend.obstacle ?? call.lastError)))
+      : null
     const error = await settled
     timer?.cancel()
     if (error !== null) throw error

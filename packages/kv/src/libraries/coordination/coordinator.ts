@@ -18,8 +18,8 @@ export class Coordinator implements Coordination {
   readonly #environment: CoordinationEnvironment
 
   constructor(environment: Omit<CoordinationEnvironment, 'leases' | 'isClosing'>) {
-    const { store, commands, clock, random, suspensions, lockLedger } = environment
-    this.#environment = { store, commands, clock, random, suspensions, lockLedger, leases: new Set(), isClosing: false }
+    const { store, commands, clock, random, suspensions, backend, lockLedger } = environment
+    this.#environment = { store, commands, clock, random, suspensions, backend, lockLedger, leases: new Set(), isClosing: false }
   }
 
   /** Releases all leases and locks of a closing store. `idle` resolves when no write is in flight. */

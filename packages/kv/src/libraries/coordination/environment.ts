@@ -14,6 +14,7 @@ export interface CoordinationEnvironment {
   readonly clock: Clock
   readonly suspensions?: Suspensions | undefined
   readonly random: Random
+  readonly backend?: { readonly obstacle?: BalsaError | undefined } | undefined
   readonly lockLedger?: LockLedger | undefined
   /** The leases that this store is renewing. */
   readonly leases: Set<{ close(idle: Promise<void>): Promise<void>; renewNow?(): void; abort?(reason: BalsaError): void }>

@@ -70,13 +70,18 @@ export async function waitInQueue(environment: CoordinationEnvironment, prefix: 
     for (let failures = 0; ; failures++) {
       const place = await tryOnce(environment, prefix, { ttlMs, value, waitMs }, waiting)
       if (place !== null) return place
-      if (waiting.signal.aborted) throw waiting.error
+      if (waiting.signal.aborted) throw explained(waiting.error, environment)
       await waiting.pause(Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** failures) * (0.5 + random.next() / 2))
-      if (waiting.signal.aborted) throw waiting.error
+      if (waiting.signal.aborted) throw explained(waiting.error, environment)
     }
   } finally {
     waiting.close()
   }
+}
+
+function explained(error: BalsaError, { backend }: CoordinationEnvironment): BalsaError {
+  const cause = error.code === 'DEADLINE' ? backend?.obstacle : undefined
+  return cause === undefined ? error : new BalsaError('DEADLINE', `${error.message}: ${cause.message}`, { cause, hint: cause.hint })
 }
 
 /** Joins the queue once and waits to be first. Returns null if the attempt failed and may be retried. */

@@ -32,13 +32,14 @@ export class JobEnvironment {
   readonly rounds: Map<string, TickRound> = new Map()
   #idTimeMs = 0
   #idSequence = 0
-  #idSuffix = ''
+  #idSuffix: string
 
   constructor(parts: { store: KeyValueStore; clock: Clock; random: Random; defaultDeadlineMs: number }, ports: JobPorts) {
     this.store = parts.store
     this.clock = parts.clock
     this.random = parts.random
     this.ports = ports
+    this.#idSuffix = ports.incarnation?.token ?? ''
     this.defaultDeadlineMs = parts.defaultDeadlineMs
     this.leases = new SharedLeases((ttlMs) => parts.store.lease(ttlMs, { signal: this.closed.signal }), parts.clock)
     this.writes = new Batcher(parts.store, parts.clock, parts.defaultDeadlineMs)
@@ -66,7 +67,7 @@ export class JobEnvironment {
     return this.newId() + this.#seat
   }
 
-  /** Whether the worker belonged to an earlier opening of this store's embedded member, and is therefore dead. */
+  /** Whether the worker belongs to another opening of this store's embedded member. Unless the store is shared, it is dead. */
   isPredecessor(worker: string): boolean {
     const seat = this.#seat
     return seat !== '' && worker.endsWith(seat) && !worker.endsWith(this.#idSuffix + seat)

@@ -22,10 +22,11 @@ export async function moveBack(context: RunContext, held: TokenEntry, isOwn: boo
   }
 }
 
-/** Ends the leases that earlier processes of this embedded member have left, so that their jobs and votes do not wait for the TTL. */
+/** Ends the leases that dead processes of this embedded member have left, so that their jobs and votes do not wait for the TTL. */
 export async function evictPredecessors({ environment, layout }: RunContext, workers: readonly string[]): Promise<void> {
   const { store } = environment
   for (const worker of workers.filter((id) => environment.isPredecessor(id))) {
+    if ((await environment.ports.incarnation?.hasEnded(worker)) === false) continue
     const lease = (await store.get(layout.key(`worker/${worker}`)))?.lease ?? 0n
     try {
       if (lease !== 0n) await store.revokeLease(lease)

@@ -1,3 +1,4 @@
+import type { Incarnation } from '../../model/incarnation.js'
 import type { BalsaError } from '@balsa/raft'
 import type { CallOptions, Condition, Operation, OperationResult } from '../../api/store-types.js'
 import type { IfJsonChanges, JsonOf } from '../../model/json.js'
@@ -228,6 +229,8 @@ export interface JobPorts {
   readonly calendar?: Calendar
   /** The name of the store's embedded member. Only one store can have it open, so other stores' workers with this name are dead. */
   readonly member?: string
+  /** @internal This opening of that member. In a shared store, it knows which of the others are dead. */
+  readonly incarnation?: Incarnation
   /** Reports a problem for which the application has no `onError`. */
   warn?(message: string): void
   /** Returns the text to store for a failed run. Default: the error's stack, which depends on the host and the build. */
