@@ -15,12 +15,13 @@ const MAX_BODY_BYTES = 1024 * 1024
 export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: DialOptions | null = null): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const connect = tls?.connect
+    const address = tls?.address ?? endpoint
     const via =
       connect === undefined
         ? { agent: false }
-        : { createConnection: () => connect({ ...parseAddress(endpoint), name: '' }, () => undefined) }
+        : { createConnection: () => connect({ ...parseAddress(address), name: '' }, () => undefined) }
     const call = (tls === null ? request : secureRequest)(
-      `${tls === null ? 'http' : 'https'}://${endpoint}${path}`,
+      `${tls === null ? 'http' : 'https'}://${address}${path}`,
       { ...secureContextOptions(tls ?? {}), ...via, headers: { Accept: 'application/json' }, signal: AbortSignal.timeout(timeoutMs) },
       (response) => {
         let body = ''

@@ -27,10 +27,11 @@ export class ConsoleProxy {
   readonly #members: PeerPorts
   readonly #endpointsTag: string
 
-  /** The console shows `endpoints` in its `balsactl` commands. They have been validated, so they contain no markup. */
+  /** The console shows `endpoints` in its `balsactl` commands. */
   constructor(members: PeerPorts, endpoints: readonly string[]) {
     this.#members = members
-    this.#endpointsTag = `<meta name="balsa-endpoints" content="${endpoints.join(',')}">\n`
+    const escaped = endpoints.join(',').replace(/[&"<>]/g, (character) => `&#${character.charCodeAt(0)};`)
+    this.#endpointsTag = `<meta name="balsa-endpoints" content="${escaped}">\n`
   }
 
   /** Resolves with the console's URL, which contains the key. */

@@ -11,7 +11,7 @@ import { EXIT, EXIT_MEANINGS, type Io } from './io.js'
 import { addJobs } from './job-commands.js'
 import { addMembers } from './member-commands.js'
 import { addUsers } from './user-commands.js'
-import { type CommonFlags, hasSecretFile } from './options.js'
+import { type CommonFlags, commonOptions, directoryOf, hasSecretFile } from './options.js'
 import { withPassword } from './password.js'
 import { withStatusLine } from './status-line.js'
 import { describeError, exitCodeOf, UsageError } from './text.js'
@@ -40,7 +40,12 @@ const common = (flags: string, description: string): Option => new Option(flags,
 
 function withCommon(command: Command, examples: readonly Example[]): Command {
   return command
-    .addOption(common('--endpoints <host:port,...>', 'client addresses of members (environment: BALSA_ENDPOINTS; default: 127.0.0.1:2379)'))
+    .addOption(
+      common(
+        '--endpoints <host:port,...>',
+        "client addresses of members, or a single node's data directory (environment: BALSA_ENDPOINTS; default: 127.0.0.1:2379)",
+      ),
+    )
     .addOption(common('--secret-file <file>', "the cluster's secret, for peer://host:port endpoints (environment: BALSA_SECRET)"))
     .addOption(common('--dotenv <file>', 'like --secret-file, but takes BALSA_SECRET from a file such as .env'))
     .addOption(common('--user <name:password>', 'credentials (environment: BALSA_USER, BALSA_PASSWORD)'))
@@ -340,6 +345,19 @@ const OFFLINE: ReadonlySet<string> = new Set([
   'snapshot convert',
 ])
 
+/** Runs a command. If its endpoint is a data directory, keeps that open meanwhile. */
+async function atEndpoints(run: Run, name: string, flags: CommonFlags, io: Io): Promise<number> {
+  const path = OFFLINE.has(name) || name === 'completion' || 'dataDir' in flags ? null : directoryOf(flags, io)
+  if (path === null) return run()
+  if (name.startsWith('member ') && name !== 'member list')
+    throw new UsageError('a single node has no peer port; to grow it, reopen it with id and members')
+  const { withDirectory } = await import('./directory.js')
+  return withDirectory(path, commonOptions(flags, io).timeoutMs, io, (directory) => {
+    Object.assign(flags, { directory })
+    return run()
+  })
+}
+
 /** Moves `snapshot restore` or `snapshot status` before any leading flags. etcdutl allows that order, and the Kubernetes manual uses it. */
 function withSnapshotFirst(args: readonly string[]): readonly string[] {
   const at = args.findIndex((word, index) => word === 'snapshot' && ['restore', 'status'].includes(args[index + 1] ?? ''))
@@ -355,7 +373,7 @@ export async function main(given: readonly string[], io: Io): Promise<number> {
   let endpoints: readonly string[] = []
   const help: string[] = []
   const program = buildProgram(io, (chosen, name, flags) => {
-    run = chosen
+    run = () => atEndpoints(chosen, name, flags, io)
     path = name
     endpoints = OFFLINE.has(name) ? [] : (flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? '127.0.0.1:2379').split(',')
     if (hasSecretFile(flags)) endpoints = endpoints.map((endpoint) => endpoint.replace(/^(?:\w+:\/\/)?/, 'peer://'))
@@ -429,6 +447,8 @@ async function parse(program: Command, given: readonly string[]): Promise<void> 
     if (here !== undefined) throw new UsageError(`${word} is etcdctl syntax; use ${here}`)
     if (word === '--etcd')
       throw new UsageError('--etcd must follow the command name, and only key, lease, lock, user and role commands support it')
+    if (word === '--data-dir')
+      throw new UsageError(`${message}; name a single node's directory with --endpoints, such as --endpoints ./data`)
     if (message.includes("'--json'")) throw new UsageError(`${message}; use --output json, or -o json`)
     const isDash = error.code === 'commander.unknownOption' && !message.includes('Did you mean')
     throw new UsageError(isDash ? `${message}; put -- before an argument that starts with a dash` : message)

@@ -1,4 +1,7 @@
+import { existsSync } from 'node:fs'
 import type { Login } from '@balsa/client'
+import type { Connect } from '@balsa/host/internal'
+import type { LockLedger } from '@balsa/kv/internal'
 import { isFormat, type OutputFormat, OUTPUT_FORMATS } from './output.js'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'
@@ -10,6 +13,14 @@ export interface TlsFlags {
   readonly key?: string | undefined
 }
 
+/** The way to a single node that is open through its data directory. */
+export interface DirectoryAccess {
+  readonly connect: Connect
+  /** What to give a client that needs `host:port`. `connect` ignores it. */
+  readonly address: string
+  readonly lockLedger: LockLedger
+}
+
 /** The raw values of the options that every command takes. */
 export interface CommonFlags extends TlsFlags {
   readonly endpoints?: string
@@ -19,6 +30,8 @@ export interface CommonFlags extends TlsFlags {
   readonly user?: string
   readonly secretFile?: string
   readonly dotenv?: string
+  /** Not a flag: `main` sets it once it has opened the directory that --endpoints names. */
+  readonly directory?: DirectoryAccess
 }
 
 export interface CommonOptions {
@@ -34,6 +47,8 @@ export interface CommonOptions {
   readonly login: Login | null
   /** The TLS file names. The files have not been read yet. */
   readonly tls: TlsFlags
+  /** Set if the only endpoint is a data directory. */
+  readonly directory?: DirectoryAccess | undefined
   /** Set if the endpoints are peer ports. A file has not been read yet, and takes precedence over the variable. */
   readonly secret?: { readonly file: string | undefined; readonly dotenv?: string | undefined; readonly variable: string | undefined }
 }
@@ -47,13 +62,31 @@ const MAX_WAIT = '60m'
 /** Whether a flag names a file with the secret, which makes the endpoints peer ports. */
 export const hasSecretFile = ({ secretFile, dotenv }: CommonFlags): boolean => (secretFile ?? dotenv) !== undefined
 
+/** Returns the data directory that --endpoints names, or null if it lists addresses. No address has either form. */
+export function directoryOf(flags: CommonFlags, io: Io): string | null {
+  const given = flags.endpoints ?? variable(io, 'BALSA_ENDPOINTS') ?? DEFAULT_ENDPOINT
+  if (/^(?:(?:\.{0,2}|[a-z]:)[\\/]|\.{1,2}$)/i.test(given)) return given
+  return !given.includes(':') && existsSync(given) ? given : null
+}
+
+function directoryOptions(path: string, flags: CommonFlags): Pick<CommonOptions, 'endpoints' | 'secure' | 'login' | 'tls' | 'directory'> {
+  if (hasSecretFile(flags) || (flags.user ?? flags.cacert ?? flags.cert ?? flags.key) !== undefined)
+    throw new UsageError('a data directory gives its user all rights: omit --user, the secret and certificates')
+  return { endpoints: [path], secure: false, login: null, tls: {}, directory: flags.directory }
+}
+
 /** Validates the common flags, or throws UsageError. `humanFormat` is the default format on a terminal. */
 export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFormat = 'plain'): CommonOptions {
   const output = readOutput(flags.output, io.stdoutIsTerminal ? humanFormat : 'plain')
   const protocol = flags.etcd === true ? 'etcd' : 'balsa'
+  const timeoutMs = readDuration(flags.timeout ?? DEFAULT_TIMEOUT)
+  const path = directoryOf(flags, io)
+  return { output, timeoutMs, protocol, ...(path === null ? addressOptions(flags, io) : directoryOptions(path, flags)) }
+}
+
+function addressOptions(flags: CommonFlags, io: Io): Omit<CommonOptions, 'output' | 'timeoutMs' | 'protocol'> {
   const given = flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? DEFAULT_ENDPOINT
   const endpoints = readEndpoints(given.replace(PEER_SCHEME, ''), flags.endpoints === undefined ? 'BALSA_ENDPOINTS' : '--endpoints')
-  const timeoutMs = readDuration(flags.timeout ?? DEFAULT_TIMEOUT)
   const { cacert, cert, key } = flags
   const tls = { cacert, cert, key }
   if (hasSecretFile(flags) || given.search(PEER_SCHEME) >= 0) {
@@ -61,10 +94,10 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
       throw new UsageError('a peer port takes only the secret, which gives all rights: omit --user, https:// and certificates')
     if (flags.secretFile !== undefined && flags.dotenv !== undefined) throw new UsageError('pass --secret-file or --dotenv, not both')
     const secret = { file: flags.secretFile, dotenv: flags.dotenv, variable: variable(io, 'BALSA_SECRET') }
-    return { endpoints, secure: false, login: null, output, timeoutMs, protocol, tls, secret }
+    return { endpoints, secure: false, login: null, tls, secret }
   }
   const login = readLogin(flags.user, io)
-  if (protocol === 'etcd') return { endpoints, secure: false, login, output, timeoutMs, protocol, tls }
+  if (flags.etcd === true) return { endpoints, secure: false, login, tls }
   const secure = endpoints.filter(isSecure).length
   // Members report each other's addresses without a scheme, so one scheme must apply to all of them.
   if (secure > 0 && secure < endpoints.length) throw new UsageError('cannot mix https:// and plain endpoints')
@@ -72,9 +105,6 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
     endpoints: endpoints.map((endpoint) => endpoint.replace(/^https:\/\//i, '')),
     secure: secure > 0,
     login,
-    output,
-    timeoutMs,
-    protocol,
     tls,
   }
 }

@@ -1,14 +1,15 @@
 import { Client, type ClientOptions, EtcdClient, EtcdStore } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
 import type { KeyValueStore, Store } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type Dialer } from '@balsa/raft'
 import { escapeControl } from '@balsa/server'
 import { NodeHttp2Dialer } from '../http2-dialer.js'
 import type { Io } from './io.js'
 import { type CommonOptions, urlsOf } from './options.js'
 import { memberTls, readTls } from './tls.js'
 
-type Where = Pick<CommonOptions, 'endpoints' | 'secure' | 'timeoutMs' | 'tls' | 'login' | 'secret'> & Pick<ClientOptions, 'warn'>
+type Where = Pick<CommonOptions, 'endpoints' | 'secure' | 'timeoutMs' | 'tls' | 'login' | 'secret' | 'directory'> &
+  Pick<ClientOptions, 'warn'>
 
 /** Makes a command that waits without a time limit say why it cannot reach the cluster. */
 export const withWarnings = (options: CommonOptions, io: Io): CommonOptions & Where => ({
@@ -31,14 +32,13 @@ export async function withClient<T>(options: Where, work: (client: Client) => Pr
   const tls = memberTls(options)
   const connect = tls?.connect
   const atPeerPorts = connect !== undefined
-  const dialer = atPeerPorts
-    ? new TcpDialer({ clock: given.clock, connect })
-    : dialerFor(given.clock, tls === null ? null : { current: tls })
-  return closing(Client.open({ ...given, dialer, crc32, atPeerPorts }), work)
+  const base = atPeerPorts ? new TcpDialer({ clock: given.clock, connect }) : dialerFor(given.clock, tls === null ? null : { current: tls })
+  const dialer: Dialer = { dial: (endpoint, handlers) => base.dial(tls?.address ?? endpoint, handlers) }
+  return closing(Client.open({ ...given, dialer, crc32, atPeerPorts, lockLedger: options.directory?.lockLedger }), work)
 }
 
 function etcdDialer(options: Where & Pick<CommonOptions, 'protocol'>): NodeHttp2Dialer {
-  const hasOwnSchemes = options.protocol === 'etcd' && options.secret === undefined
+  const hasOwnSchemes = options.protocol === 'etcd' && (options.secret ?? options.directory) === undefined
   return new NodeHttp2Dialer(hasOwnSchemes ? readTls(options.tls, options.endpoints) : (memberTls(options) ?? {}))
 }
 

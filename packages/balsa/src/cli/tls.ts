@@ -36,7 +36,9 @@ export function memberTls({
   secure,
   tls,
   secret,
-}: Pick<CommonOptions, 'endpoints' | 'secure' | 'tls' | 'secret'>): DialOptions | null {
+  directory,
+}: Pick<CommonOptions, 'endpoints' | 'secure' | 'tls' | 'secret' | 'directory'>): DialOptions | null {
+  if (directory !== undefined) return directory
   if (secret !== undefined) return readSecret(secret)
   const read = readTls(tls, secure ? ['https://'] : endpoints)
   return secure ? read : null

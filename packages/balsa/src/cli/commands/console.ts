@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { messageOf } from '@balsa/raft'
+import { messageOf, shellWord } from '@balsa/raft'
 import { ConsoleProxy } from '../console-proxy.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -11,8 +11,8 @@ import { memberTls } from '../tls.js'
 const MAX_PORT = 65_535
 
 /**
- * `balsactl console`: serves the console of a cluster that has only peer ports. It opens no browser, whose arguments other users could
- * read.
+ * `balsactl console`: serves the console of a cluster that has only peer ports, or of a data directory. It opens no browser, whose
+ * arguments other users could read.
  */
 export async function serveConsole(flags: CommonFlags & { readonly port?: string }, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
@@ -22,12 +22,16 @@ export async function serveConsole(flags: CommonFlags & { readonly port?: string
   const connect = memberTls(options)?.connect
   if (connect === undefined) {
     const url = `${options.secure ? 'https' : 'http'}://${options.endpoints[0]}/`
-    throw new UsageError(`--endpoints must be peer://host:port. A client port serves the console itself: open ${url}`)
+    throw new UsageError(`--endpoints must be peer://host:port or a data directory. A client port serves the console itself: open ${url}`)
   }
-  const members = new PeerPorts(options.endpoints, connect, options.timeoutMs)
+  const members = new PeerPorts(
+    options.directory === undefined ? options.endpoints : [options.directory.address],
+    connect,
+    options.timeoutMs,
+  )
   const { socket } = await members.dial()
   socket.destroy()
-  const proxy = new ConsoleProxy(members, writtenEndpoints(options))
+  const proxy = new ConsoleProxy(members, options.directory === undefined ? writtenEndpoints(options) : options.endpoints.map(shellWord))
   const url = await proxy.listen(Number(port)).catch((error: unknown) => {
     throw new UsageError(`--port ${port}: ${messageOf(error)}; choose another port`)
   })

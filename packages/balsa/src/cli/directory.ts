@@ -1,0 +1,45 @@
+/** Reaches a single node through its data directory: it joins a shared store, or runs a stopped one until an application opens it. */
+import { readdir } from 'node:fs/promises'
+import { tablesPath } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { escapeControl } from '@balsa/server'
+import { FileLedger } from '../embedded/lock-ledger.js'
+import { clientConnect, NOMINAL_ENDPOINT } from '../embedded/shared/client-connect.js'
+import { MemberLink } from '../embedded/shared/member-link.js'
+import { readStoreOptions } from '../embedded/store-options.js'
+import type { Io } from './io.js'
+import type { DirectoryAccess } from './options.js'
+import { requireMember } from './stopped-member.js'
+
+/** The application's retention is unknown here, so keep all history. */
+const NO_COMPACTION = { autoCompaction: { mode: 'revision', retention: Number.MAX_SAFE_INTEGER } } as const
+
+export async function withDirectory<Result>(
+  dataDir: string,
+  openTimeoutMs: number,
+  io: Io,
+  work: (access: DirectoryAccess) => Promise<Result>,
+): Promise<Result> {
+  await requireMember(dataDir)
+  await refuseConversion(dataDir)
+  const warn = (message: string): void => io.err(`balsactl: ${escapeControl(message)}\n`)
+  const context = { signal: new AbortController().signal, logger: undefined, warn }
+  const link = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs, ...NO_COMPACTION }), context, 'tool', false)
+  if (link === null) {
+    const hint = 'Give the store a clientAddress, and pass that as --endpoints.'
+    throw new BalsaError('DATA_DIRECTORY', `the file system of ${dataDir} has no sockets`, { hint })
+  }
+  try {
+    return await work({ connect: clientConnect(link), address: NOMINAL_ENDPOINT, lockLedger: new FileLedger(link.dataDir, link.token) })
+  } finally {
+    await link.close()
+  }
+}
+
+async function refuseConversion(dataDir: string): Promise<void> {
+  const names = await readdir(tablesPath(dataDir)).catch((): string[] => [])
+  if (names.includes('MANIFEST') || !names.some((name) => name.endsWith('.mdb'))) return
+  throw new BalsaError('DATA_DIRECTORY', `${dataDir} has the data file of release 0.1.0 or 0.2.0, which opening it would convert`, {
+    hint: 'Upgrade the application first, or give its store a clientAddress and pass that as --endpoints.',
+  })
+}
