@@ -12,8 +12,9 @@
  *                  chat is a Socket.IO broadcast, until the six sockets of its room have it
  *   --sides LIST   any of balsa (its defaults), blocks (Balsa with blocks of 10 hits, and a mirror of the cache), durable (Valkey with
  *                  two replicas, an fsync for each write, and WAITAOF) and default (Valkey);
- *                  balsa and blocks are compared with the later ones
- *   --beside DIR   add another built checkout, from 0.6.0 on, with its defaults
+ *                  on request also shared (three instances on one directory), shared-alone (one such instance) and single (one
+ *                  instance on an unshared single node); Balsa's sides are compared with the later ones
+ *   --beside DIR   add another built checkout, from 0.6.0 on, with its defaults; if single is listed, it runs that side instead
  *   --rounds N     turns for each load and side (5)
  *   --seconds N    the length of a turn (2)
  *   --warm-up N    calls of warm-up for each side, for pages and for broadcasts; other work gets a fifth (20000)
@@ -41,6 +42,7 @@ import { visitorsOf } from './load/web-visitors.mjs'
 
 const LOADS = 'page:96,page@300,visit:96,flood:96,besieged@50,chat:96,chat@300'
 const SIDES = 'balsa,blocks,durable,default'
+const ALL_SIDES = `${SIDES},shared,shared-alone,single`
 const FRAMEWORKS = ['express@5.3.0', 'express-session@1.19.0', 'express-rate-limit@8.7.6', 'socket.io@4.8.4']
 const REDIS_PACKAGES = ['redis@6.4.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1', '@socket.io/redis-adapter@8.3.0']
 const IDS = ['a', 'b', 'c']
@@ -66,9 +68,9 @@ const [rounds, seconds] = [wholeNumber('rounds', flags.rounds, 1), wholeNumber('
 const [warmUpCalls, users] = [wholeNumber('warm-up', flags['warm-up']), wholeNumber('users', flags.users, 1)]
 const loads = flags.only.split(',').map(parseLoad)
 const names = [...new Set(flags.sides.split(','))]
-if (!names.every((name) => SIDES.split(',').includes(name))) refuse(`--sides takes some of ${SIDES}`)
+if (!names.every((name) => ALL_SIDES.split(',').includes(name))) refuse(`--sides takes some of ${ALL_SIDES}`)
 if (names.includes('durable') || names.includes('default')) printValkeyVersion()
-if (flags.beside !== undefined) names.push('beside')
+if (flags.beside !== undefined && !names.includes('single')) names.push('beside')
 
 /** @param {string} name @returns {Load} */
 function parseLoad(name) {
@@ -106,6 +108,10 @@ async function deploy(name) {
     closers.push(() => valkey.close())
     return IDS.map(() => ({ kind: 'valkey', endpoint: valkey.endpoint, isDurable }))
   }
+  const dataDir = join(directory, name)
+  if (name === 'single') return [{ kind: 'balsa', from: resolve(flags.beside ?? root), options: { dataDir } }]
+  if (name === 'shared' || name === 'shared-alone')
+    return IDS.slice(name === 'shared' ? 0 : -1).map(() => ({ kind: 'balsa', from: root, options: { dataDir, shared: true } }))
   const members = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
   return IDS.map((id) => ({
     kind: 'balsa',
@@ -115,12 +121,13 @@ async function deploy(name) {
   }))
 }
 
-/** @param {ChildProcess} app @returns {Promise<{ lastIndex: number | null }>} */
+/** @param {ChildProcess} app @returns {Promise<{ lastIndex: number | null, rss: number }>} */
 const reportOf = async (app) => (await once(app, 'message', { signal: AbortSignal.timeout(START_MS) }))[0]
 
 /** @param {string} name @returns {Promise<Side>} */
 async function start(name) {
-  const [backends, ports] = [await deploy(name), await freePorts(IDS.length)]
+  const backends = await deploy(name)
+  const ports = await freePorts(backends.length)
   // Stop here if the benchmark was interrupted meanwhile, so that no process starts after the clean-up.
   interruption.signal.throwIfAborted()
   // The checkout of a release has no frameworks, which its adapters load.
@@ -142,6 +149,7 @@ async function usageOf({ apps }) {
   const reports = await Promise.all(apps.map(reportOf))
   return {
     entries: Math.max(...reports.map(({ lastIndex }) => lastIndex ?? Number.NaN)),
+    memoryMb: reports.reduce((sum, { rss }) => sum + rss, 0) / 1e6,
     cpuMs: apps.reduce((sum, { pid = 0 }) => sum + cpuMsOf(pid), 0),
   }
 }
@@ -165,6 +173,7 @@ async function turn(side, { work, pace }) {
   const calls = work === 'besieged' ? Number.NaN : durations.length
   return {
     rate,
+    memoryMb: after.memoryMb,
     p50: percentile(0.5),
     p99: percentile(0.99),
     cpuUs: (1000 * (after.cpuMs - before.cpuMs)) / calls,
@@ -195,14 +204,14 @@ const format = (value) => (Number.isNaN(value) ? '-' : value.toFixed(value >= 10
  * @param {Load} load @param {Map<string, Turn[]>} turns
  */
 function print({ name, pace }, turns) {
-  const figures = /** @type {const} */ (['rate', 'p50', 'p99', 'cpuUs', 'entries'])
-  console.log(`\n| ${name} | calls/s | p50 ms | p99 ms | CPU of the applications, µs per call | log entries per call |`)
+  const figures = /** @type {const} */ (['rate', 'p50', 'p99', 'cpuUs', 'entries', 'memoryMb'])
+  console.log(`\n| ${name} | calls/s | p50 ms | p99 ms | CPU of the applications, µs per call | log entries per call | their memory, MB |`)
   console.log(`|${'---|'.repeat(figures.length + 1)}`)
   for (const [side, own] of turns)
     console.log(`| ${[side, ...figures.map((figure) => format(median(own.map((each) => each[figure]))))].join(' | ')} |`)
   const [figure, label] = 'callers' in pace ? /** @type {const} */ (['rate', 'calls/s']) : /** @type {const} */ (['p50', 'p50'])
   for (const [at, [side, own]] of [...turns].entries()) {
-    if (side !== 'balsa' && side !== 'blocks') continue
+    if (side === 'durable' || side === 'default') continue
     for (const [other, theirs] of [...turns].slice(at + 1)) {
       const ratios = own.map((each, round) => each[figure] / (theirs[round]?.[figure] ?? Number.NaN))
       console.log(`${label}, ${side} / ${other}: ${withRange(ratios)}`)
