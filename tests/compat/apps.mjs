@@ -7,8 +7,23 @@ import { next } from './apps/next.mjs'
 import { nodeCluster } from './apps/node-cluster.mjs'
 import { pm2 } from './apps/pm2.mjs'
 import { Project } from './apps/project.mjs'
+import { scripts, testFiles } from './apps/side-by-side.mjs'
+import { svelteKit } from './apps/svelte-kit.mjs'
 
-const APPS = { jest, typescript, esbuild, nft, pnpm, next, pm2, express, cluster: nodeCluster }
+const APPS = {
+  jest,
+  typescript,
+  esbuild,
+  nft,
+  pnpm,
+  next,
+  pm2,
+  express,
+  cluster: nodeCluster,
+  sveltekit: svelteKit,
+  scripts,
+  tests: testFiles,
+}
 const wanted = process.env['APPS']?.split(',') ?? Object.keys(APPS)
 
 export const size = 1

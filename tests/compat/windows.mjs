@@ -37,6 +37,7 @@ export async function run({ checks, directory }) {
   await wine.install()
   await check("the README's store, as three instances", () => threeInstances(wine, app))
   await check("the README's counter", () => counter(wine, app))
+  await check('a shared store, its takeovers and balsactl', () => sharedStore(wine, app))
   await check('balsactl dev, put and get', () => devCluster(wine, app))
   await check('npm run demo', async () => includes(await wine.node(['scripts/demo.mjs'], checkout, HOUR_MS).succeeds(), 'no SIGSTOP'))
   await check('npm test', async () => process.stdout.write(await wine.node(['scripts/test.mjs'], checkout, HOUR_MS).succeeds()))
@@ -77,4 +78,41 @@ async function devCluster(wine, app) {
   const balsactl = (/** @type {string[]} */ ...args) => wine.node([BALSACTL, '--endpoints', endpoints.join(','), ...args], app).succeeds()
   await balsactl('put', 'greeting', 'hello')
   includes(await balsactl('get', 'greeting'), 'hello')
+}
+
+/** Counts and holds a lock, until a file tells it to end. */
+const SHARING = `import { existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { openStore } from 'balsa'
+
+const name = process.argv[2]
+const store = await openStore({ dataDir: './shared', shared: true, deadlineMs: 120_000, openTimeoutMs: 120_000 })
+const held = await store.lock(name, { ttlMs: 600_000 })
+await store.backup(name + '.snapshot')
+console.log('open')
+for (let count = 1; !existsSync('end-' + name); count++) {
+  if ((await store.increment(name)) !== count) throw new Error('an increment was lost or doubled')
+  await sleep(20)
+}
+if (name === 'killed') process.kill(process.pid, 'SIGKILL')
+await store.put('last', name, { fence: held.fence })
+await held.release()
+await store.close()
+`
+
+/** @param {Wine} wine @param {string} app */
+async function sharedStore(wine, app) {
+  writeFileSync(join(app, 'sharing.mjs'), SHARING)
+  const start = async (/** @type {string} */ name) => {
+    const program = wine.node(['sharing.mjs', name], app)
+    await printed(program, /^open/m)
+    return () => (writeFileSync(join(app, `end-${name}`), ''), program.succeeds())
+  }
+  const last = () => wine.node([BALSACTL, '--endpoints', '.\\shared', '--timeout', '2m', 'get', 'last'], app).succeeds()
+  const [kill, endSurvivor, close] = [await start('killed'), await start('survivor'), await start('closed')]
+  includes(await kill().catch(String), /ended with 1:\s+open\s*$/)
+  await close()
+  includes(await last(), 'closed')
+  await endSurvivor()
+  includes(await last(), 'survivor')
 }

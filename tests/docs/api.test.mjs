@@ -109,27 +109,6 @@ test('runs the examples of adapters.md and rate-limits.md', async (t) => {
   assert.equal(await countOf('admin-sessions/'), 1)
 })
 
-test('runs the examples of second-process.md, on a directory that a single node has used', async (t) => {
-  const { api, local } = await library(t)
-  const dataDir = newDirectory()
-  await (await api.openStore({ dataDir })).close()
-  const scope = { process: { env: { BALSA_SECRET: 's'.repeat(32) } } }
-  const run = (/** @type {string} */ code) => evaluate(`${local(code).replace('./data', dataDir)}\nexport { store }`, scope)
-  const pairs = [
-    [codeOf('docs/recipes/second-process.md', 'js', 0), codeOf('docs/recipes/second-process.md', 'js', 1)],
-    [codeOf('docs/recipes/second-process.md', 'js', 2), codeOf('docs/recipes/second-process.md', 'js', 3)],
-  ]
-  for (const [at, [first = '', second = '']] of pairs.entries()) {
-    const { store } = await run(first)
-    try {
-      await run(second)
-      assert.equal(await store.json().get('stock/tea'), 10 * (at + 1))
-    } finally {
-      await store.close()
-    }
-  }
-})
-
 test('runs the example of etcd-client.md', async (t) => {
   const { local, remote } = await library(t)
   await remote()

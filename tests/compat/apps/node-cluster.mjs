@@ -17,25 +17,24 @@ function hasEnded(pid) {
 export async function nodeCluster(project) {
   await project.install('express@5.3.0', 'express-session@1.19.0', 'express-rate-limit@8.7.6')
   await project.writeRecipe(codeOf('docs/recipes/cluster.md', 'js'))
-  const primary = project.start(['primary.cjs'], { BALSA_SECRET: 'b'.repeat(32), SESSION_SECRET: 's'.repeat(32) })
-  const pids = new Map()
+  const primary = project.start(['primary.cjs'], { SESSION_SECRET: 's'.repeat(32) })
+  const pids = new Set()
   let [cookie, count] = ['', 0]
   const visit = async () => {
     const { headers, text } = await firstResponse(project.ports.get('3001'), '/', { cookie })
-    const { visits, member, pid } = JSON.parse(text)
+    const { visits, pid } = JSON.parse(text)
     cookie = headers.get('set-cookie')?.split(';')[0] ?? cookie
     equal(visits, ++count)
-    pids.set(member, pid)
-    return pids.size === 3
+    pids.add(pid)
+    return pids.size === 4
   }
   const visitAll = () => until(visit, { what: 'a response from each worker', timeoutMs: 120_000, intervalMs: 100 })
-  await project.check('three CommonJS workers share a session from their first request', visitAll)
-  await project.check('each member returns after kill -9, and the session loses no visit', async () => {
-    for (const member of ['a', 'b', 'c']) {
-      const pid = pids.get(member)
+  await project.check('four CommonJS workers share a session from their first request', visitAll)
+  await project.check('each worker is replaced after kill -9, and the session loses no visit', async () => {
+    for (const pid of [...pids]) {
       process.kill(pid, 'SIGKILL')
       await until(() => hasEnded(pid), { what: 'the end of the worker' })
-      pids.delete(member)
+      pids.delete(pid)
       await visitAll()
     }
   })

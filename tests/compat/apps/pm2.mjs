@@ -1,42 +1,40 @@
 // @ts-check
 import { readFileSync } from 'node:fs'
-import { codeOf } from '../../docs/blocks.mjs'
 import { equal } from '../checks.mjs'
-import { firstResponse, request } from './project.mjs'
+import { firstResponse, request, underLoad } from './project.mjs'
 
 /** @param {import('./project.mjs').Project} project */
 export async function pm2(project) {
   await project.install('pm2@7.0.4')
-  await project.writeRecipe(codeOf('docs/recipes/pm2.md', 'js'))
+  await project.writeSharedStore()
   // Create this file, or the first pm2 command checks for updates.
   project.write('.pm2/touch', '')
   const command = (/** @type {string[]} */ ...args) => project.run([project.bin('pm2'), ...args])
   const port = project.ports.get('3001')
-  let count = 0
-  const visitAll = async (send = request) => {
-    for (let worker = 0; worker < 3; worker++) equal((await send(port, '/')).text, String(++count))
-  }
+  /** @param {string[]} args @param {number} size */
+  const change = (args, size) =>
+    project.check(`${args.join(' ')}, under load, fails no request and leaves ${size} online`, async () => {
+      await underLoad(
+        () => port,
+        () => command(...args),
+      )
+      const workers = JSON.parse(await command('jlist'))
+      equal(workers.length, size)
+      for (const { pm2_env: worker } of workers) equal([worker.status, readFileSync(worker.pm_err_log_path, 'utf8')], ['online', ''])
+    })
   try {
     await project.check('three workers share one count', async () => {
       await command('start', 'ecosystem.config.cjs')
-      await visitAll(firstResponse)
+      for (let count = 1; count <= 6; count++) equal((await firstResponse(port, '/')).text, String(count))
     })
-    await project.check('a reload under load fails no request and no worker', async () => {
-      let isReloading = true
-      const load = async () => {
-        while (isReloading) await visitAll()
-      }
-      await Promise.all([load(), command('reload', 'app').finally(() => (isReloading = false))])
-      await visitAll()
-      for (const { pm2_env: worker } of JSON.parse(await command('jlist'))) {
-        equal([worker.status, worker.restart_time], ['online', 1])
-        equal(readFileSync(worker.pm_err_log_path, 'utf8').match(/.*LOCKED.*/), null)
-      }
-    })
+    await change(['reload', 'app'], 3)
+    for (const size of [5, 3, 1]) await change(['scale', 'app', String(size)], size)
+    await change(['reload', 'app'], 1)
     await project.check('the count survives a stop of all workers', async () => {
+      const count = Number((await request(port, '/')).text)
       await command('delete', 'app')
       await command('start', 'ecosystem.config.cjs')
-      await visitAll(firstResponse)
+      equal((await firstResponse(port, '/')).text, String(count + 1))
     })
   } finally {
     // Ends only the daemon of this project's PM2_HOME.

@@ -1,9 +1,11 @@
 // @ts-check
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { codeOf } from '../../docs/blocks.mjs'
 import { until } from '../../support/local-cluster.mjs'
 import { pickPort } from '../../support/ports.mjs'
-import { Running, succeed } from '../checks.mjs'
+import { equal, Running, succeed } from '../checks.mjs'
 
 const NO_TELEMETRY = {
   DO_NOT_TRACK: '1',
@@ -71,6 +73,11 @@ export class Project {
     for (const text of local.split(/^\/\/ (?=\S+js$)/m).slice(1)) this.write(text.slice(0, text.indexOf('\n')), `// ${text}`)
   }
 
+  /** Writes `store.mjs`, which opens a shared store, and the files of the manual that use it. */
+  writeSharedStore() {
+    return this.writeRecipe(codeOf('docs/one-machine.md', 'js'))
+  }
+
   /** @param {string} name */
   bin(name) {
     return join(this.cwd, 'node_modules/.bin', name)
@@ -102,4 +109,38 @@ export function firstResponse(...args) {
       return null
     })
   return until(attempt, { what: `port ${args[0]}`, timeoutMs: 120_000, intervalMs: 100 })
+}
+
+/** @param {Running} server @param {NodeJS.Signals} signal @param {() => Promise<void>} work */
+export async function serving(server, signal, work) {
+  try {
+    await work()
+    equal(server.err.match(/BalsaWarning/), null)
+  } catch (cause) {
+    throw new Error(`${cause}\n${server.out}${server.err}`, { cause })
+  } finally {
+    await server.end(signal)
+  }
+}
+
+/**
+ * Sends requests that increment a count for as long as `action` runs. Throws unless each succeeds, and counts once.
+ * @param {() => number | undefined} portOf @param {() => Promise<unknown>} action
+ */
+export async function underLoad(portOf, action) {
+  const done = new AbortController()
+  /** @type {number[]} */
+  const counts = []
+  const visit = async () => {
+    const { status, text } = await request(portOf(), '/')
+    equal(status, 200)
+    counts.push(Number(text))
+  }
+  const caller = async () => {
+    while (!done.signal.aborted) await visit().then(() => sleep(10))
+    await visit()
+  }
+  const outcomes = await Promise.allSettled([caller(), caller(), caller(), caller(), action().finally(() => done.abort())])
+  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+  equal([new Set(counts).size, Math.max(...counts) - Math.min(...counts) + 1], [counts.length, counts.length])
 }
