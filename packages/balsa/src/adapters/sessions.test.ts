@@ -347,3 +347,12 @@ it.each([
   })
   expect(await site.visit()).toBe(user)
 })
+
+it('adds no further slack to a copy of a Fastify session', async () => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  const [sessions, leftMs] = [new FastifySessionStore(site.store), await site.leftMs()]
+  const id = (await site.store.namespace('sessions/').range({ prefix: '' })).entries[0]?.keyText() ?? ''
+  for (let copy = 0; copy < 3; copy++) await sessions.set(id, { ...(await sessions.get(id)) })
+  expect(await site.leftMs()).toBe(leftMs)
+})

@@ -246,7 +246,9 @@ export class Sessions {
   /** Reads the cookie now. The result computes its time left later, because a call may wait for the store to open. */
   #wantedExpiryOf(session: StoredSession): () => WantedExpiry {
     const [expiryMs, lifetimeMs] = [expiryOf(session), this.lifetimeOf(session)]
-    const slackMs = this.#hasSlack ? Math.min(MAX_SLACK_MS, lifetimeMs / 100) : 0
+    // A date that is text comes from a copy of a stored session, and has its slack already.
+    const isCopy = this.#format.checksStoredExpiry && typeof session.cookie?.expires === 'string'
+    const slackMs = this.#hasSlack && !isCopy ? Math.min(MAX_SLACK_MS, lifetimeMs / 100) : 0
     const addedMs = Math.floor((1 - MARGIN) * slackMs)
     const storedExpiryMs =
       expiryMs !== null && this.#format.checksStoredExpiry && hasOriginalMaxAge(session) ? expiryMs + addedMs : expiryMs
