@@ -8,6 +8,8 @@ import { Project } from './apps/project.mjs'
 import { installed } from './checks.mjs'
 import { fromCondaForge } from './programs.mjs'
 import { adapters } from './redis/adapters.mjs'
+import { assertAlike, seedsUpTo } from './redis/generated/comparison.mjs'
+import { installPackages } from './redis/generated/sides.mjs'
 import { moving } from './redis/moving.mjs'
 import { rows } from './redis/rows.mjs'
 import { sequences } from './redis/sequences.mjs'
@@ -32,13 +34,21 @@ const COUNTERPARTS = [
   'rate-limit-redis@6.0.1',
   'bullmq@6.9.0',
 ]
-const PARTS = ['rows', 'sequences', 'adapters', 'versions', 'sockets', 'moving']
+const PARTS = ['rows', 'sequences', 'adapters', 'generated', 'versions', 'sockets', 'moving']
 const wanted = process.env['REDIS']?.split(',') ?? PARTS
 
 export async function prepare() {
   if (!wanted.every((part) => PARTS.includes(part))) throw new Error(`REDIS takes a list of: ${PARTS.join()}`)
   if (wanted.includes('adapters')) await installed('chromium', ['chromium'])
   if (process.env['VALKEY_BIN'] === undefined) await fromCondaForge('valkey-server', 'valkey-server')
+}
+
+/** @param {import('./checks.mjs').Checks} checks @param {NodeJS.Require} fromProject @param {string} endpoint */
+async function generated(checks, fromProject, endpoint) {
+  const loadBalsa = (/** @type {string} */ name) => fromProject(name === 'index' ? 'balsa' : `balsa/${name}`)
+  const setup = { load: await installPackages(), loadBalsa, endpoint }
+  for (const [kind, seeds] of Object.entries({ sessions: seedsUpTo(1500), limits: seedsUpTo(400) }))
+    await checks.check(`${seeds.length} generated applications with ${kind} behave as on Redis`, () => assertAlike(setup, kind, seeds))
 }
 
 /** @param {import('./console.mjs').Context} context */
@@ -61,6 +71,7 @@ export async function run({ cluster, checks, directory }) {
     }
     await store.close()
     if (wanted.includes('adapters')) await adapters(project, valkey.endpoint)
+    if (wanted.includes('generated')) await generated(checks, load, valkey.endpoint)
     if (wanted.includes('versions')) await versions(project.setup)
     if (wanted.includes('sockets')) await sockets(project.setup, valkey.endpoint)
     if (wanted.includes('moving')) await moving(project.setup)

@@ -1,4 +1,4 @@
-/** Runs the Socket.IO adapter and the subscribers of 0.6.0 beside the current ones. */
+/** Runs the Socket.IO adapters and the subscribers of earlier releases beside the current ones. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -11,7 +11,7 @@ import { Server } from 'socket.io'
 import { io as connectSocket } from 'socket.io-client'
 import { appDirectory } from '../process/apps.mjs'
 import { until } from '../support/local-cluster.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { releasedBuild, releasesSince } from './released-build.mjs'
 
 const releasedIndex = pathToFileURL(releasedBuild('0.6.0').index)
 const released = await import(new URL('socket-io.js', releasedIndex).href)
@@ -31,11 +31,12 @@ async function serve(t, name, adapter, dataBytes) {
   return { io, events }
 }
 
-test('Socket.IO servers of 0.6.0 exchange broadcasts and requests with current ones', async (t) => {
+async function exchangeWith(t, release) {
+  const earlier = await import(new URL('socket-io.js', pathToFileURL(releasedBuild(release).index)).href)
   const store = await testStore()
   t.after(() => store.close())
   const current = await serve(t, 'current', createAdapter(store), 1_000_000)
-  const old = await serve(t, 'old', released.createAdapter(store), 1)
+  const old = await serve(t, 'old', earlier.createAdapter(store), 1)
   await until(async () => (await old.io.of('/').adapter.serverCount()) === 2, { what: 'the old server to find the current one' })
   for (const [other, { io }] of Object.entries({ old: current, current: old })) {
     io.emit('news', Buffer.from(other))
@@ -45,17 +46,20 @@ test('Socket.IO servers of 0.6.0 exchange broadcasts and requests with current o
   }
   assert.equal((await current.io.of('/').adapter.allRooms()).size, 4)
   assert.deepEqual(await old.io.of('/only-old').fetchSockets(), [])
-  await createEmitter(store).emit('news', 'emitter')
+  await createEmitter(store).emit('news', [new Date(0), Infinity])
   for (const { events } of [current, old]) {
     await until(() => events.length === 3, { what: 'the events' })
-    assert.deepEqual(events, [Buffer.from('old'), Buffer.from('current'), 'emitter'])
+    assert.deepEqual(events, [Buffer.from('old'), Buffer.from('current'), [new Date(0).toJSON(), null]])
   }
 
   // What a closed server sends must not make the old one wait for it.
   await current.io.close()
   current.io.emit('news', 'late')
   for (const { io } of [current, old]) assert.equal((await io.fetchSockets()).length, 2)
-})
+}
+
+for (const release of releasesSince('0.6.0'))
+  test(`Socket.IO servers of ${release} exchange broadcasts and requests with current ones`, (t) => exchangeWith(t, release))
 
 test('subscribers and servers of 0.6.0 miss no message that shares a log entry, also if they start during a burst', async (t) => {
   const { directory, members } = await appDirectory(t)

@@ -49,19 +49,36 @@ async function checkBlocks(visit, path) {
   for (const status of [200, 200, 200, 429, 200, 429, 200, 429, 429, 429]) assert.equal((await visit(path)).status, status)
 }
 
+async function lastWrite() {
+  const { entries } = await (await stores[0]).range({ prefix: 'sessions/' })
+  return Math.max(...entries.map(({ modRevision }) => modRevision))
+}
+
 async function checkSessions(visit) {
+  let skipped = 0
   for (let round = 0; round < 20; round++) {
     await visit('/login')
     assert.equal(await (await visit('/user')).text(), 'ann')
     assert.deepEqual(await minutesLeft('sessions/', (10 * MINUTE_MS) / 100), new Set([10]))
+    const before = await lastWrite()
+    await visit('/user')
+    skipped += Number((await lastWrite()) === before)
+    await visit('/save')
+    assert.ok((await lastWrite()) > before)
     await visit('/logout')
     assert.equal(await (await visit('/user')).text(), 'nobody')
   }
+  assert.ok(skipped > 0, "the library's own save of an unchanged session is not written")
 }
 
 function withSessionRoutes(app) {
   app.get('/login', (request, response) => void response.send((request.session.user = 'ann')))
   app.get('/user', (request, response) => void response.send(request.session.user ?? 'nobody'))
+  app.get('/save', ({ session, sessionStore }, response) => {
+    const respond = () => response.send('saved')
+    if (session.save) session.save(respond)
+    else sessionStore.set(session.sessionId, session, respond)
+  })
   app.get('/logout', (request, response) => {
     if (request.destroySession) request.destroySession(() => undefined)
     else request.session.destroy()
@@ -128,9 +145,11 @@ const CHECKS = {
   },
   async 'express-session'(session) {
     const { ExpressSessionStore } = load('balsa/express-session')
-    const options = { secret, cookie: { maxAge: 10 * MINUTE_MS }, resave: false, saveUninitialized: false }
-    const create = (store) => withSessionRoutes(load('express')().use(session({ ...options, store: new ExpressSessionStore(store) })))
-    await checkSessions(await visitor(create))
+    for (const resave of [true, false]) {
+      const options = { secret, cookie: { maxAge: 10 * MINUTE_MS }, resave, saveUninitialized: false }
+      const create = (store) => withSessionRoutes(load('express')().use(session({ ...options, store: new ExpressSessionStore(store) })))
+      await checkSessions(await visitor(create))
+    }
   },
   async keyv(library) {
     const Keyv = library.Keyv ?? library

@@ -1,0 +1,122 @@
+/** The two sides of a comparison: the adapters on `testStore`, and the Redis packages on Valkey. On both, time moves only with `pass`. */
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { root } from '../../../../scripts/processes.mjs'
+import { succeed } from '../../checks.mjs'
+
+/** @fastify/session 11.1 is the last that takes connect-redis as it is. The other libraries are those of the checkout. */
+const PACKAGES = ['redis@6.4.0', 'ioredis@6.2.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1', '@fastify/session@11.1.1']
+/** Every call to Balsa takes this many event-loop iterations, so that a handler's next steps find its write pending. */
+const LATENCY_ITERATIONS = 8
+const PASS_TIME = `for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('PEXPIRE', key, redis.call('PTTL', key) - ARGV[1]) end`
+const SET_IF_GENERATION = `local stored = redis.call('GET', KEYS[1])
+if not stored or cjson.decode(stored).__fastifySessionMetadata.generation ~= ARGV[1] then return 0 end
+redis.call('SET', KEYS[1], ARGV[2])
+return redis.call('EXPIRE', KEYS[1], ARGV[3])`
+const SET_KEEPING_TTL = `if redis.call('SET', KEYS[1], ARGV[1], 'XX', 'KEEPTTL') then return 1 end
+redis.call('SET', KEYS[1], ARGV[1])
+return redis.call('EXPIRE', KEYS[1], ARGV[2])`
+
+export async function iterations(count) {
+  for (let passed = 0; passed < count; passed++) await nextIteration()
+}
+
+/** Installs PACKAGES once, and returns a `require` for them. */
+export async function installPackages() {
+  const cwd = join(root, 'node_modules/.cache/redis-packages')
+  const installed = join(cwd, encodeURIComponent(PACKAGES.join('_')))
+  if (!existsSync(installed)) {
+    mkdirSync(cwd, { recursive: true })
+    writeFileSync(join(cwd, 'package.json'), '{ "private": true }')
+    await succeed(['npm', 'install', '--prefix', cwd, '--no-audit', '--no-fund', '--ignore-scripts', '--legacy-peer-deps', ...PACKAGES])
+    writeFileSync(installed, '')
+  }
+  return createRequire(join(cwd, 'package.json'))
+}
+
+/** Runs `work` on a side, while this process's clocks stand still. */
+export async function inVirtualTime(side, work) {
+  const [dateNow, startMs] = [Date.now, Math.ceil(performance.now())]
+  let passedMs = 0
+  Date.now = () => Date.UTC(2100, 0) + passedMs
+  performance.now = () => startMs + passedMs
+  const pass = (ms) => {
+    passedMs += ms
+    return side.pass(ms)
+  }
+  try {
+    return await work({ ...side, pass })
+  } finally {
+    Date.now = dateNow
+    delete performance.now
+    await side.close()
+  }
+}
+
+/** `loadBalsa` returns an entry point of the build under test, by a name such as `index`. */
+export async function balsaSide(loadBalsa) {
+  const store = await loadBalsa('index').testStore()
+  for (const name of ['get', 'getWithTtl', 'put', 'delete', 'touch', 'increment', 'transaction']) {
+    const call = store[name].bind(store)
+    store[name] = (...given) => iterations(LATENCY_ITERATIONS).then(() => call(...given))
+  }
+  return {
+    expressSessions: (options) => new (loadBalsa('express-session').ExpressSessionStore)(store, options),
+    fastifySessions: (options) => new (loadBalsa('fastify-session').FastifySessionStore)(store, options),
+    expressLimits: (blockSize) => new (loadBalsa('express-rate-limit').ExpressRateLimitStore)(store, { blockSize, prefix: 'limits/' }),
+    fastifyLimits: (blockSize) => ({
+      store: loadBalsa('fastify-rate-limit').fastifyRateLimitStore(store, { blockSize, prefix: 'limits/' }),
+    }),
+    sessionLeftMs: async (id) => (await store.getWithTtl(`sessions/${id}`)).remainingMs,
+    pass: (ms) => store.advance(ms),
+    close: () => store.close(),
+  }
+}
+
+/** Applies DIFFERENCES.saveAlone: connect-redis goes back to the date that was read, and deletes the session if that has passed. */
+function keepingExpiry(sessions) {
+  const [set, createSession, readDates] = [sessions.set.bind(sessions), sessions.createSession.bind(sessions), new WeakSet()]
+  return Object.assign(sessions, {
+    createSession(request, stored) {
+      const session = createSession(request, stored)
+      if (session.cookie.expires) readDates.add(session.cookie.expires)
+      return session
+    },
+    set(id, session, done) {
+      if (!readDates.has(session.cookie.expires)) return set(id, session, done)
+      const values = [JSON.stringify(session), String(sessions.getTTL(session))]
+      return sessions.client.sendCommand(['EVAL', SET_KEEPING_TTL, '1', `sess:${id}`, ...values]).then(() => done(null), done)
+    },
+  })
+}
+
+/** Adds the method that @fastify/session requires from 11.2. */
+function withCompareAndSet(sessions) {
+  sessions.compareAndSet = async (id, generation, session, done) => {
+    const values = [generation, JSON.stringify(session), String(sessions.getTTL(session))]
+    const isSet = await sessions.client.sendCommand(['EVAL', SET_IF_GENERATION, '1', `sess:${id}`, ...values])
+    done(isSet ? null : Object.assign(new Error('changed'), { code: 'ENOENT' }))
+  }
+  return sessions
+}
+
+/** Empties the Valkey at `endpoint`. */
+export async function redisSide(load, endpoint) {
+  // ioredis reconnects until the server listens, and a later failure rejects a call.
+  const ioredis = new (load('ioredis'))(endpoint).on('error', () => undefined)
+  await ioredis.flushall()
+  const client = load('redis').createClient({ url: `redis://${endpoint}` })
+  await client.connect()
+  const { RedisStore } = load('connect-redis')
+  return {
+    expressSessions: ({ disableTouch }) => keepingExpiry(new RedisStore({ client, disableTouch })),
+    fastifySessions: () => withCompareAndSet(new RedisStore({ client })),
+    expressLimits: () => new (load('rate-limit-redis').RedisStore)({ sendCommand: (...command) => client.sendCommand(command) }),
+    fastifyLimits: () => ({ redis: ioredis }),
+    sessionLeftMs: (id) => client.pTTL(`sess:${id}`),
+    pass: (ms) => client.sendCommand(['EVAL', PASS_TIME, '0', String(ms)]),
+    close: () => Promise.all([client.close(), ioredis.quit()]),
+  }
+}
