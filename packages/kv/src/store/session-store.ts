@@ -152,8 +152,12 @@ export class SessionStore implements Store {
       defaultDeadlineMs: positive(options.deadlineMs ?? DEFAULT_DEADLINE_MS, 'deadlineMs'),
     }
     const suspensions = new Suspensions(options.mirrorClock ?? options.clock)
-    this.#calls = new CallQueue(this.#environment, suspensions.countingClock(), options, (call, ordering) =>
-      this.#requireOpen(call, ordering),
+    this.#calls = new CallQueue(
+      this.#environment,
+      suspensions.countingClock(),
+      options,
+      (call, ordering) => this.#requireOpen(call, ordering),
+      async (lease) => (await this.leaseInfo(lease, ordered<LeaseInfoOptions>({ keys: true }, IN_TURN)))?.keys ?? [],
     )
     this.#immediate = new ImmediateGets(backend, this.#calls.order, options.clock)
     this.#maxTxnOperations = positive(options.maxTxnOperations ?? Number.POSITIVE_INFINITY, 'maxTxnOperations')

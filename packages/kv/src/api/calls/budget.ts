@@ -86,9 +86,9 @@ export class Budget {
   }
 
   /** Waits before a retry, using exponential backoff with full jitter. It waits longer after an attempt that wasted many log entries. */
-  backOff(wastedWrites = 1): Promise<void> {
+  backOff(wastedWrites = 1, maxMs: number = MAX_BACKOFF_MS): Promise<void> {
     const firstMs = Math.max(FIRST_BACKOFF_MS, BACKOFF_MS_PER_WRITE * wastedWrites)
-    const delayMs = Math.min(MAX_BACKOFF_MS, firstMs * 2 ** this.#retries++) * this.#environment.random.next()
+    const delayMs = Math.min(MAX_BACKOFF_MS, maxMs, firstMs * 2 ** this.#retries++) * this.#environment.random.next()
     return this.wait((waiting) => waiting.pause(delayMs))
   }
 

@@ -3,6 +3,7 @@ import { CallMap, Line } from '@balsa/raft/internal'
 import { keyToString } from '../../backend/byte-string.js'
 import { CallOrder } from '../order/call-order.js'
 import { EVERYTHING, type Footprint, readFootprint, reading, writeFootprint } from '../order/footprint.js'
+import type { KeysOfLease } from '../order/held-revocations.js'
 import { type Ordering, orderingOf } from '../order/order-option.js'
 import type { Ticket } from '../order/ticket.js'
 import { turnOf } from '../order/turn-of.js'
@@ -99,10 +100,14 @@ export class CallQueue {
     countingClock: Clock,
     options: SessionStoreOptions,
     requireOpen: (call: CallName, ordering?: Ordering) => void,
+    keysOfLease: KeysOfLease,
   ) {
     this.#environment = environment
     this.#requireOpen = requireOpen
-    this.order = new CallOrder(environment.clock, environment.backend.checksOrder !== undefined, () => this.#writes.checksDependencies)
+    this.order = new CallOrder(environment.clock, environment.backend.checksOrder !== undefined, {
+      checksDependencies: () => this.#writes.checksDependencies,
+      passing: options.strictOrder === true ? undefined : { keysOfLease },
+    })
     this.#reads = new Lane(environment.clock)
     this.#renewals = new Lane(environment.clock)
     this.#batches = new Lane(environment.clock)

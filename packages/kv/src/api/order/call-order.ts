@@ -13,20 +13,33 @@
  * for the writes among them to be *sent early*, when the writes that they wait for are only in flight. The cluster skips such a write if
  * one of those fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
  *
+ * An update can lose to other processes until its deadline. So a write that is stuck behind updates (stuck-writes.ts) is set aside, unless
+ * the order is strict. Later writes then wait for it only if they share a key with it.
+ *
  * A call waits only for earlier calls, so they cannot deadlock. But an update's function may await a later call. Reads and writes therefore
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
  */
 import type { Clock } from '@balsa/raft'
 import { Line } from '@balsa/raft/internal'
 import { ChainLink } from '../calls/chain-link.js'
-import { ALL_KEYS, type Footprint, leaseName, soleKeyOf } from './footprint.js'
-import { countBefore, itemBefore, type Numbered, removeFrom } from './key-index.js'
+import { apartFrom, type Footprint, leaseName, revokedKeys, type Span } from './footprint.js'
+import { HeldRevocations, type KeysOfLease } from './held-revocations.js'
+import { itemBefore, removeFrom } from './key-index.js'
 import { PendingUpdates } from './pending-updates.js'
 import { PendingWrites } from './pending-writes.js'
+import { StuckWrites } from './stuck-writes.js'
 import { type CallKind, Ticket } from './ticket.js'
+import { UnsentWrites } from './unsent-writes.js'
 
 /** A larger write is not sent early, because each conflict would send it again. */
 const MAX_EARLY_BYTES = 64 * 1024
+
+interface OrderOptions {
+  /** Whether the cluster can skip a write. */
+  readonly checksDependencies?: () => boolean
+  /** Lets calls pass a write that is stuck. Without it, the order is strict. */
+  readonly passing?: { readonly keysOfLease: KeysOfLease } | undefined
+}
 
 export class CallOrder {
   readonly clock: Clock
@@ -34,26 +47,30 @@ export class CallOrder {
   readonly keepsOrder: boolean
   readonly updates: PendingUpdates = new PendingUpdates()
   readonly writes: PendingWrites = new PendingWrites()
-  readonly #checksDependencies: () => boolean
-  /** The writes that have not been sent and the watches that have not started, in call order. */
-  readonly #unsent: Ticket[] = []
+  readonly unsent: UnsentWrites = new UnsentWrites()
+  /** Whether the cluster can skip a write. */
+  readonly checksDependencies: () => boolean
+  /** Both are null if the order is strict. */
+  readonly #stuck: StuckWrites | null = null
+  readonly #revocations: HeldRevocations | null = null
+  /** The watches that have not started, in call order. */
   readonly #watches: Ticket[] = []
   /** The reads and writes whose blocker is an update. */
-  readonly #readsBehindUpdates = new Set<Ticket>()
-  readonly #writesBehindUpdates = new Set<Ticket>()
+  readonly #behindUpdates = new Set<Ticket>()
   /** The tickets that must look for a blocker again. */
   readonly #woken: Ticket[] = []
   readonly #dueRechecks = new Set<ReadonlySet<Ticket>>()
+  #isSearchDue = false
   #lastId = 0
-  /** The writes up to this one may be sent early. */
-  #lastEarlyId = 0
   #size = 0
 
-  /** `checksDependencies` says whether the cluster can skip a write. */
-  constructor(clock: Clock, keepsOrder: boolean, checksDependencies = (): boolean => false) {
-    this.#checksDependencies = checksDependencies
+  constructor(clock: Clock, keepsOrder: boolean, { checksDependencies = () => false, passing }: OrderOptions = {}) {
+    this.checksDependencies = checksDependencies
     this.clock = clock
     this.keepsOrder = keepsOrder
+    if (passing === undefined) return
+    this.#stuck = new StuckWrites(this.updates, this.unsent)
+    this.#revocations = new HeldRevocations(this.writes, passing.keysOfLease, (found) => this.#wake([found, ...(found.blocked ?? [])]))
   }
 
   /** Whether there is no call that another could wait for. */
@@ -64,12 +81,14 @@ export class CallOrder {
   /** Takes a ticket. Its turn has come unless it has a blocker. The owner of a write calls `sent`, and every owner calls `leave`. */
   enter(kind: CallKind, footprint: () => Footprint): Ticket {
     const ticket = new Ticket(++this.#lastId, kind, footprint)
+    if (kind === 'write' && this.keepsOrder) this.unsent.add(ticket)
     this.#park(ticket)
     const ahead = kind === 'update' ? this.updates.before(ticket)[0] : this.keepsOrder ? null : ticket.blocker
     if (ahead?.kind === kind) ticket.joinLineOf(ahead, () => new Line(this.clock))
     if (kind === 'watch') this.#watches.push(ticket)
-    if (kind === 'write' && this.keepsOrder) this.#unsent.push(ticket)
-    return this.#add(ticket)
+    this.#add(ticket)
+    if (kind === 'write' && ticket.blocker !== null) this.#held(ticket)
+    return ticket
   }
 
   /** Takes a ticket for a write that is sent at once, as a step of a call whose turn has come. */
@@ -95,56 +114,55 @@ export class CallOrder {
     return isFree && this.updates.before(update).every((earlier) => others.has(earlier))
   }
 
-  /** Returns the last write up to `write` that counts as not sent. */
-  unsentUpTo(write: Ticket): Ticket | undefined {
-    return itemBefore(this.#unsent, { id: write.id + 1 })
+  /** Returns the function that a round of these keys calls each time the cluster has responded to its writes. */
+  roundCounter(keys: readonly Span[]): () => void {
+    const stuck = this.#stuck
+    if (stuck === null) return () => undefined
+    let ends = stuck.roundsOf(keys)
+    return () => {
+      ends = stuck.roundEnded(keys, ends, this.#lastId)
+      this.#findStuck()
+    }
   }
 
-  /** How many writes between two calls count as not sent. */
-  unsentBetween(earlier: Numbered, later: Ticket): number {
-    return countBefore(this.#unsent, later.id) - countBefore(this.#unsent, earlier.id)
-  }
-
-  /** How many writes before this one `sendEarly` would add. Negative if it may be sent early already. */
-  notEarlyBefore(write: Ticket): number {
-    return this.unsentBetween({ id: this.#lastEarlyId }, write)
-  }
-
-  /** Lets the writes up to `write` be sent early. */
-  sendEarly(write: Ticket): void {
-    this.#lastEarlyId = Math.max(this.#lastEarlyId, write.id)
+  /** Records that the update has lost to another process again, and backs off. */
+  keepsLosing(update: Ticket): void {
+    this.#stuck?.keepsLosing(update)
+    this.#findStuck()
   }
 
   /** For a write whose turn has come: returns what it must depend on, or null if the calls that it has waited for are over. */
   linkIfEarly(write: Ticket): ChainLink | null {
     if (!this.#mayBeEarly(write)) return null
-    const [update = null, previous = null] = [this.#updateBefore(write)?.link, itemBefore(this.#unsent, write)?.link]
+    const update = this.#updateBefore(write)?.link ?? null
+    const previous = (this.unsent.queuedBefore(write) ?? this.unsent.asideBefore(write))?.link ?? null
     return update === null && previous === null ? null : new ChainLink('write', { update, write: previous })
   }
 
   /** Records that no later write can overtake this one any more. Called for a blocked write, it lets them overtake. */
   sent(ticket: Ticket): void {
     if (ticket.kind === 'write' && ticket.phase === 'ready') ticket.send()
-    if (removeFrom(this.#unsent, ticket)) this.#progressed(ticket)
+    this.#revocations?.remove(ticket)
+    if (this.unsent.remove(ticket)) this.#progressed(ticket)
   }
 
   /** Records that an update has sent its write, or that a write was sent early. */
   sentWith(ticket: Ticket, link: ChainLink): void {
     ticket.sendWith(link)
-    if (ticket.id < this.#lastEarlyId || ticket.hasListeners) this.#progressed(ticket)
+    if (this.unsent.hasEarlyAfter(ticket) || ticket.hasListeners) this.#progressed(ticket)
   }
 
   /** Records that the cluster has skipped a write. Its turn has come again unless it has a blocker. */
   waitAgain(write: Ticket): void {
     write.unlink()
     this.#park(write)
+    this.#findStuckSoon()
   }
 
   /** Records that the update's function has begun to wait. */
   pause(update: Ticket): void {
     this.updates.setPaused(update, true)
-    this.#recheckSoon(this.#readsBehindUpdates)
-    this.#recheckSoon(this.#writesBehindUpdates)
+    this.#recheckSoon(this.updates.isLast(update) ? update.blocked : this.#behindUpdates)
   }
 
   resume(update: Ticket): void {
@@ -153,9 +171,9 @@ export class CallOrder {
 
   /** Records the leases that the update has found on its keys. It and the revocation of another lease need not wait for each other. */
   foundLeases(update: Ticket, leases: readonly bigint[]): void {
-    update.foundLeases(leases)
+    this.updates.setLeases(update, leases)
     if (update.phase === 'ready') this.#park(update)
-    this.#recheckSoon(this.#writesBehindUpdates)
+    if (this.#behindUpdates.size > 0) this.#recheckSoon(update.blocked)
   }
 
   /** Records that the call has ended, whatever its outcome. */
@@ -167,8 +185,12 @@ export class CallOrder {
     if (kind === 'read') return
     this.#size -= 1
     if (kind === 'update') this.updates.remove(ticket)
-    else if (kind === 'write') this.writes.remove(ticket)
-    removeFrom(kind === 'watch' ? this.#watches : this.#unsent, ticket)
+    else if (kind === 'watch') removeFrom(this.#watches, ticket)
+    else {
+      this.writes.remove(ticket)
+      this.unsent.remove(ticket)
+      this.#revocations?.remove(ticket)
+    }
     if (ticket.line !== null) ticket.leaveLine(this.clock.now())
     this.#progressed(ticket)
   }
@@ -177,6 +199,38 @@ export class CallOrder {
     const listeners = ticket.takeListeners()
     this.#wake(ticket.blocked)
     if (listeners !== null) for (const listener of listeners) listener()
+    this.#findStuckSoon()
+  }
+
+  #held(write: Ticket): void {
+    this.#revocations?.add(write)
+    this.#findStuckSoon()
+  }
+
+  #isStuck(write: Ticket): boolean {
+    return write.phase === 'blocked' && this.#stuck?.isStuck(write, this.#updateBefore(write)) === true
+  }
+
+  #findStuckSoon(): void {
+    if (this.#isSearchDue || this.#stuck === null || this.updates.isEmpty) return
+    if ((this.unsent.first ?? this.#revocations?.oldest)?.phase !== 'blocked') return
+    this.#isSearchDue = true
+    this.clock.defer(() => {
+      this.#isSearchDue = false
+      this.#findStuck()
+    })
+  }
+
+  /** Sets aside the stuck writes at the front of the queue. A revocation stays there until its keys are known. */
+  #findStuck(): void {
+    const { unsent } = this
+    for (let write = unsent.first; write !== undefined && this.#isStuck(write); write = unsent.first) {
+      if (write.footprint.revokes !== undefined && write.footprint.leaseKeys === undefined) break
+      unsent.setAside(write)
+      this.#wake([write, ...(write.blocked ?? [])])
+    }
+    const revocation = this.#revocations?.oldest
+    if (revocation !== undefined && (unsent.hasAside || this.#isStuck(revocation))) this.#revocations?.askForKeys()
   }
 
   #add(ticket: Ticket): Ticket {
@@ -203,16 +257,19 @@ export class CallOrder {
   #updateBefore(write: Ticket): Ticket | undefined {
     const { updates } = this
     if (updates.isEmpty) return undefined
-    const { reads, writes, revokes } = write.footprint
-    // An update does not read the key of its fence, so that key may have any lease.
-    if (revokes !== undefined) return updates.onLease(write, revokes) ?? updates.fencedBy(write, ALL_KEYS)
+    const { reads, writes, revokes, leaseKeys } = write.footprint
+    if (revokes !== undefined) {
+      const changing = leaseKeys === undefined ? updates.onLease(write, revokes) : updates.changing(write, leaseKeys)
+      // An update does not read the key of its fence, so that key may have any lease.
+      return changing ?? updates.fencedBy(write, revokedKeys(write.footprint))
+    }
     return updates.fencedBy(write, writes) ?? updates.changing(write, [...reads, ...writes])
   }
 
   /** Returns an earlier watch or write that this write or update must not overtake. */
   #writeBefore(ticket: Ticket): Ticket | undefined {
     const watch = itemBefore(this.#watches, ticket)
-    if (ticket.kind === 'write' && this.keepsOrder) return itemBefore(this.#unsent, ticket) ?? watch
+    if (ticket.kind === 'write' && this.keepsOrder) return this.unsent.queuedBefore(ticket) ?? watch ?? this.unsent.asideBefore(ticket)
     const { writes } = ticket.footprint
     return watch ?? this.#changingConditions(ticket) ?? this.writes.changing(ticket, writes) ?? this.writes.comparing(ticket, writes)
   }
@@ -232,19 +289,29 @@ export class CallOrder {
   }
 
   #mayBeEarly(write: Ticket): boolean {
-    if (write.id > this.#lastEarlyId || write.held === null) return false
-    return write.held.bytes <= MAX_EARLY_BYTES && write.footprint.revokes === undefined && this.#checksDependencies()
+    if (!this.unsent.mayBeEarly(write) || write.held === null) return false
+    return write.held.bytes <= MAX_EARLY_BYTES && write.footprint.revokes === undefined && this.checksDependencies()
   }
 
-  /** Returns an earlier call that the write must not overtake, and cannot depend on. It can depend on one update, that of its only key. */
+  /** Returns an earlier call that the write must not overtake, and cannot depend on. It can depend on one write and one update. */
   #unlinkableBefore(write: Ticket): Ticket | undefined {
-    const previous = itemBefore(this.#unsent, write)
-    const ahead = previous?.isLinkable === false ? previous : itemBefore(this.#watches, write)
-    if (ahead !== undefined) return ahead
+    return this.#unlinkableWrite(write) ?? itemBefore(this.#watches, write) ?? this.#unlinkableUpdate(write)
+  }
+
+  #unlinkableWrite(write: Ticket): Ticket | undefined {
+    const { unsent } = this
+    const queued = unsent.queuedBefore(write)
+    const previous = queued ?? unsent.asideBefore(write)
+    if (previous?.isLinkable !== true) return previous
+    // That write follows the earlier ones on the keys that it changes.
+    return unsent.hasAside ? unsent.asideBefore(write, apartFrom(write.footprint, previous.footprint)) : undefined
+  }
+
+  #unlinkableUpdate(write: Ticket): Ticket | undefined {
     const update = this.#updateBefore(write)
-    const key = soleKeyOf(write.footprint)
-    const isOfKey = key !== null && update?.footprint.writes.includes(key) === true && this.updates.fencedBy(write, [key]) === undefined
-    return isOfKey && update.isLinkable ? undefined : update
+    if (update?.isLinkable !== true) return update
+    const { reads, writes } = apartFrom(write.footprint, update.footprint)
+    return this.updates.fencedBy(write, write.footprint.writes) ?? this.updates.changing(write, [...reads, ...writes])
   }
 
   /** Makes the ticket wait for a blocker, if it has one, and returns that. */
@@ -252,30 +319,32 @@ export class CallOrder {
     const blocker = this.#blockerOf(ticket)
     if (blocker === undefined) return undefined
     ticket.block(blocker)
-    if (blocker.kind === 'update' && ticket.kind === 'read') this.#readsBehindUpdates.add(ticket)
-    if (blocker.kind === 'update' && ticket.kind === 'write') this.#writesBehindUpdates.add(ticket)
+    if (blocker.kind === 'update' && ticket.kind !== 'update') this.#behindUpdates.add(ticket)
     return blocker
   }
 
   #unpark(ticket: Ticket): void {
     if (ticket.blocker === null) return
     ticket.unblock()
-    this.#readsBehindUpdates.delete(ticket)
-    this.#writesBehindUpdates.delete(ticket)
+    this.#behindUpdates.delete(ticket)
   }
 
   /** One pass serves all updates that change their state in this event-loop iteration. */
-  #recheckSoon(tickets: ReadonlySet<Ticket>): void {
-    if (tickets.size === 0 || this.#dueRechecks.has(tickets)) return
+  #recheckSoon(tickets: ReadonlySet<Ticket> | null): void {
+    if (tickets === null || tickets.size === 0) return
+    if (this.#dueRechecks.size === 0) this.clock.defer(() => this.#recheck())
     this.#dueRechecks.add(tickets)
-    this.clock.defer(() => {
-      this.#dueRechecks.delete(tickets)
-      this.#wake(tickets)
-    })
+  }
+
+  #recheck(): void {
+    const due = [...this.#dueRechecks].flatMap((tickets) => [...tickets])
+    this.#dueRechecks.clear()
+    this.#wake(due.filter(({ kind }) => kind !== 'update'))
+    this.#findStuckSoon()
   }
 
   /** A call that gets its turn can wake the next one. The outermost `#wake` handles them all, so a long line needs no deep stack. */
-  #wake(tickets: ReadonlySet<Ticket> | null): void {
+  #wake(tickets: Iterable<Ticket> | null): void {
     if (tickets === null) return
     const isNested = this.#woken.length > 0
     for (const ticket of tickets) this.#woken.push(ticket)

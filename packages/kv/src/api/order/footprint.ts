@@ -12,8 +12,10 @@ export type Span = ByteString | { readonly from: string; readonly to: string }
 export interface Footprint {
   readonly reads: readonly Span[]
   readonly writes: readonly Span[]
-  /** For a revocation: the lease, whose keys the client does not know. */
+  /** For a revocation: the lease. */
   readonly revokes?: bigint
+  /** The keys of that lease, if the client has asked for them. */
+  readonly leaseKeys?: readonly Span[]
 }
 
 /** No byte has this character. So the names that begin with it lie behind all keys, and can stand for leases and for the history. */
@@ -29,10 +31,13 @@ export const reading = (reads: readonly Span[]): Footprint => ({ reads, writes: 
 export const writing = (writes: readonly Span[]): Footprint => ({ reads: NONE, writes })
 export const NO_KEYS: Footprint = reading(NONE)
 
-/** Returns the key if the footprint names nothing else. */
-export function soleKeyOf({ reads, writes }: Footprint): ByteString | null {
-  const [key, ...others] = [...writes, ...reads]
-  return typeof key === 'string' && others.every((other) => other === key) ? key : null
+/** The keys that a revocation may delete, as far as the client knows. */
+export const revokedKeys = ({ revokes, leaseKeys = ALL_KEYS }: Footprint): readonly Span[] => (revokes === undefined ? NONE : leaseKeys)
+
+/** Leaves out the single keys that `other` changes. */
+export function apartFrom({ reads, writes }: Footprint, other: Footprint): Footprint {
+  const isLeft = (span: Span): boolean => typeof span !== 'string' || !other.writes.includes(span)
+  return { reads: reads.filter(isLeft), writes: writes.filter(isLeft) }
 }
 
 /** The footprint of granting or revoking the lease of a lock, which has one key. */

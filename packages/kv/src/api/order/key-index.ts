@@ -25,9 +25,8 @@ export class KeyIndex<Item extends Numbered> {
     return this.#all.length === 0
   }
 
-  /** Items must be added in call order. */
   add(item: Item, spans: readonly Span[]): void {
-    if (spans.length > 0) this.#all.push({ id: item.id, spans })
+    if (spans.length > 0) insertInto(this.#all, { id: item.id, spans })
     for (const span of spans) {
       append(this.#keys, startOf(span), item)
       if (typeof span === 'string') continue
@@ -87,9 +86,10 @@ const nameOf = ({ from, to }: Range): string => `${from.length} ${from}${to}`
 
 type Lists<Item> = OrderedMap<Item[]> | Map<string, Item[]>
 
-function append<Item>(lists: Lists<Item>, name: string, item: Item): Item[] {
+function append<Item extends Numbered>(lists: Lists<Item>, name: string, item: Item): Item[] {
   const items = lists.get(name) ?? []
-  if (items.push(item) === 1) lists.set(name, items)
+  insertInto(items, item)
+  if (items.length === 1) lists.set(name, items)
   return items
 }
 
@@ -118,6 +118,17 @@ export function itemBefore<Item extends Numbered>(items: readonly Item[], { id }
 
 export const itemAfter = <Item extends Numbered>(items: readonly Item[], { id }: Item): Item | undefined =>
   items.at(countBefore(items, id + 1))
+
+function insertInto<Item extends Numbered>(items: Item[], item: Item): void {
+  if ((items.at(-1)?.id ?? 0) <= item.id) items.push(item)
+  else items.splice(countBefore(items, item.id), 0, item)
+}
+
+export function latestOf<Item extends Numbered>(items: readonly (Item | undefined)[]): Item | undefined {
+  let latest: Item | undefined
+  for (const item of items) if (item !== undefined && item.id > (latest?.id ?? 0)) latest = item
+  return latest
+}
 
 /** Returns false if the item is not among the items. */
 export function removeFrom(items: Numbered[], item: Numbered): boolean {

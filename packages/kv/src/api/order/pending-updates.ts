@@ -2,8 +2,9 @@
  * The updates of a `CallOrder`. An update is *paused* while its function waits for something, and *stalled* if it is paused or waits for a
  * stalled update. Reads and plain writes pass a stalled update, because the function may be waiting for them.
  */
-import { ALL_KEYS, type Span } from './footprint.js'
-import { itemAfter, itemBefore, KeyIndex } from './key-index.js'
+import { FirstUpdates } from './first-updates.js'
+import type { Span } from './footprint.js'
+import { itemAfter, itemBefore, KeyIndex, latestOf } from './key-index.js'
 import type { Ticket } from './ticket.js'
 
 interface Search {
@@ -17,6 +18,9 @@ export class PendingUpdates {
   readonly #byKey = new KeyIndex<Ticket>()
   readonly #byFence = new KeyIndex<Ticket>()
   readonly #paused = new Set<Ticket>()
+  readonly #first = new FirstUpdates((update) =>
+    this.#paused.has(update) ? [] : update.footprint.writes.filter((key) => this.of(key)[0] === update),
+  )
   /** The stalled updates, or null if they must be found again. */
   #stalled: Set<Ticket> | null = null
 
@@ -27,6 +31,7 @@ export class PendingUpdates {
   add(update: Ticket): void {
     this.#byKey.add(update, update.footprint.writes)
     this.#byFence.add(update, update.footprint.reads)
+    this.#first.changed(update)
     const stalled = this.#stalled
     if (stalled !== null && this.before(update).some((earlier) => stalled.has(earlier))) stalled.add(update)
   }
@@ -34,6 +39,8 @@ export class PendingUpdates {
   remove(update: Ticket): void {
     this.#byKey.remove(update, update.footprint.writes)
     this.#byFence.remove(update, update.footprint.reads)
+    this.#first.remove(update)
+    for (const next of this.firstOnKeysOf(update)) this.#first.changed(next)
     this.#paused.delete(update)
     if (this.#stalled?.has(update) === true) this.#stalled = null
   }
@@ -41,7 +48,25 @@ export class PendingUpdates {
   setPaused(update: Ticket, isPaused: boolean): void {
     if (isPaused) this.#paused.add(update)
     else this.#paused.delete(update)
-    this.#stalled = null
+    this.#first.changed(update)
+    if (!isPaused) this.#stalled = null
+    else if (this.#stalled !== null)
+      for (const waiting of this.withWaiting([update], { visited: this.#stalled })) this.#stalled.add(waiting)
+  }
+
+  setLeases(update: Ticket, leases: readonly bigint[]): void {
+    update.foundLeases(leases)
+    this.#first.changed(update)
+  }
+
+  /** For each of the update's keys, the first update. */
+  firstOnKeysOf(update: Ticket): Ticket[] {
+    return update.footprint.writes.flatMap((key) => this.of(key)[0] ?? [])
+  }
+
+  /** Whether no later update shares a key with this one. */
+  isLast(update: Ticket): boolean {
+    return update.footprint.writes.every((key) => this.of(key).at(-1) === update)
   }
 
   /** The updates of a key, in call order. */
@@ -67,20 +92,28 @@ export class PendingUpdates {
 
   /** Returns an earlier update of these keys that is not stalled. */
   changing(ticket: Ticket, spans: readonly Span[]): Ticket | undefined {
-    // All updates of a key wait for its first one.
-    return this.#byKey.findBefore(ticket, spans, (all) => (this.#isStalled(all[0] as Ticket) ? undefined : this.#activeBefore(all, ticket)))
+    return this.isEmpty ? undefined : latestOf(spans.map((span) => this.#changing(ticket, span)))
   }
 
   /** Returns an earlier update that is not stalled, and whose keys may have this lease. Only the first update of a key has read it. */
   onLease(ticket: Ticket, lease: bigint): Ticket | undefined {
-    return this.#byKey.findBefore(ticket, ALL_KEYS, (all) =>
-      all[0]?.leases?.includes(lease) === false ? undefined : this.#activeBefore(all, ticket),
-    )
+    return this.#first.onLease(ticket, lease, (all) => this.#activeBefore(all, ticket))
   }
 
   /** Returns an earlier update that is not stalled, and whose fence is among these keys. */
   fencedBy(ticket: Ticket, spans: readonly Span[]): Ticket | undefined {
     return this.#byFence.findBefore(ticket, spans, (all) => this.#activeBefore(all, ticket))
+  }
+
+  /** All updates of a key wait for its first one, so they are stalled if that is. */
+  #changing(ticket: Ticket, span: Span): Ticket | undefined {
+    if (typeof span === 'string') {
+      const all = this.of(span)
+      return all[0] === undefined || this.#isStalled(all[0]) ? undefined : this.#activeBefore(all, ticket)
+    }
+    const first = this.#first.inRange(ticket, span, (all) => this.#activeBefore(all, ticket))
+    const isInRange = (key: Span): boolean => typeof key === 'string' && span.from <= key && key < span.to
+    return first && this.changing(ticket, first.footprint.writes.filter(isInRange))
   }
 
   #activeBefore(updates: readonly Ticket[], ticket: Ticket): Ticket | undefined {
@@ -91,6 +124,7 @@ export class PendingUpdates {
 
   #isStalled(update: Ticket): boolean {
     if (this.#paused.size === 0) return false
-    return this.#paused.has(update) || (this.#stalled ??= this.withWaiting(this.#paused)).has(update)
+    if (this.#paused.has(update)) return true
+    return this.before(update).length > 0 && (this.#stalled ??= this.withWaiting(this.#paused)).has(update)
   }
 }

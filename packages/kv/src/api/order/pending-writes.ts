@@ -1,13 +1,12 @@
 /** The plain writes of a `CallOrder`, by the keys that they may change and by those that they read. */
 import { CallMap } from '@balsa/raft/internal'
-import { ALL_KEYS, type Span } from './footprint.js'
-import { KeyIndex, type Numbered } from './key-index.js'
+import { type Footprint, revokedKeys, type Span } from './footprint.js'
+import { KeyIndex, latestOf, type Numbered } from './key-index.js'
 import type { Ticket } from './ticket.js'
 
 export class PendingWrites {
   readonly #written = new KeyIndex<Ticket>()
   readonly #compared = new KeyIndex<Ticket>()
-  /** A revocation can delete any key, as far as the client knows. */
   readonly #revocations = new KeyIndex<Ticket>()
   /** The writes that enter those indexes when a call next searches them. Most end before that. */
   readonly #unindexed = new CallMap<Ticket, true>()
@@ -30,19 +29,24 @@ export class PendingWrites {
     return this.#find(this.#compared, before, spans)
   }
 
-  /** Returns the latest earlier revocation, if the spans have any key. */
+  /** Returns the latest earlier revocation that may delete one of these keys. */
   revoking(before: Numbered, spans: readonly Span[]): Ticket | undefined {
     return this.#find(this.#revocations, before, spans)
   }
 
-  /** Returns the writes between two calls that change or read a key, in call order. */
-  between(after: Numbered | undefined, before: Numbered, key: Span): Ticket[] {
-    const found = new Set<Ticket>()
-    for (const index of [this.#written, this.#compared]) {
-      const previous = (next: Numbered): Ticket | undefined => this.#find(index, next, [key])
-      for (let write = previous(before); write !== undefined && write.id > (after?.id ?? 0); write = previous(write)) found.add(write)
-    }
-    return [...found].sort((a, b) => a.id - b.id)
+  /** Returns the latest earlier write that shares a key with the footprint, unless both only read it. */
+  conflicting(before: Numbered, footprint: Footprint): Ticket | undefined {
+    const changed = [...footprint.writes, ...revokedKeys(footprint)]
+    const all = [...footprint.reads, ...changed]
+    return latestOf([this.changing(before, all), this.revoking(before, all), this.comparing(before, changed)])
+  }
+
+  /** Returns the writes between two calls that change a key, or those that read it, in call order. */
+  between(after: Numbered | undefined, before: Numbered, key: Span, use: 'changing' | 'comparing'): Ticket[] {
+    const found: Ticket[] = []
+    const previous = (next: Numbered): Ticket | undefined => this[use](next, [key])
+    for (let write = previous(before); write !== undefined && write.id > (after?.id ?? 0); write = previous(write)) found.push(write)
+    return found.reverse()
   }
 
   #find(index: KeyIndex<Ticket>, before: Numbered, spans: readonly Span[]): Ticket | undefined {
@@ -54,9 +58,9 @@ export class PendingWrites {
   }
 
   #index(action: 'add' | 'remove', write: Ticket): void {
-    const { reads, writes, revokes } = write.footprint
+    const { reads, writes } = write.footprint
     this.#written[action](write, writes)
     this.#compared[action](write, reads)
-    if (revokes !== undefined) this.#revocations[action](write, ALL_KEYS)
+    this.#revocations[action](write, revokedKeys(write.footprint))
   }
 }

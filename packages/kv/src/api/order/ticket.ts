@@ -2,7 +2,7 @@ import { invariant } from '@balsa/raft'
 import { hasTimedOut, type Line, type PendingCall } from '@balsa/raft/internal'
 import type { ChainLink } from '../calls/chain-link.js'
 import type { Draft } from '../calls/draft.js'
-import type { Footprint } from './footprint.js'
+import type { Footprint, Span } from './footprint.js'
 
 /** A `write` is one command. An `update` reads first, and may need several attempts. */
 export type CallKind = 'read' | 'write' | 'update' | 'watch'
@@ -152,6 +152,11 @@ export class Ticket {
   foundLeases(leases: readonly bigint[]): void {
     invariant(this.kind === 'update', 'only an update reads its keys')
     this.#leases = leases
+  }
+
+  foundLeaseKeys(leaseKeys: readonly Span[]): void {
+    invariant(this.footprint.revokes !== undefined && this.#phase === 'blocked', 'only a revocation that waits asks for its keys')
+    this.#footprint = { ...this.footprint, leaseKeys }
   }
 
   /** Lets `call` wait with this ticket. `onTurn` is called when the last blocker has gone. */

@@ -9,17 +9,22 @@ import { type Effect, effectOn } from './write-effects.js'
 /** All held writes before an update are sent early, whatever their keys, and a conflict repeats them. With more, a new round is cheaper. */
 const MAX_WRITES_BETWEEN = 128
 
-/** A plain write that changes or reads one of an update's keys, after the update before it on that key. */
-export interface WriteAhead {
+/** A plain write on one of an update's keys, after the update before it on that key. */
+interface WriteOnKey {
   readonly ticket: Ticket
   readonly name: string
+}
+
+export interface WriteAhead extends WriteOnKey {
   readonly effect: Effect
 }
 
 export interface RoundStep {
   readonly waiting: WaitingUpdate
-  /** In call order for each key. */
+  /** The writes that may change a key, in call order for each key. */
   readonly writes: readonly WriteAhead[]
+  /** The writes that compare or read a key. */
+  readonly comparing: readonly WriteOnKey[]
 }
 
 /**
@@ -28,14 +33,14 @@ export interface RoundStep {
  */
 export function firstStep(order: CallOrder, waiting: WaitingUpdate): RoundStep | null {
   const { ticket, hasHadRound } = waiting
-  if (ticket.blocker === null) return { waiting, writes: [] }
-  const writes = !hasHadRound && order.waitsOnlyFor(ticket, new Set()) ? writesAhead(order, waiting) : null
-  return writes && { waiting, writes }
+  if (ticket.blocker === null) return { waiting, writes: [], comparing: [] }
+  return !hasHadRound && order.waitsOnlyFor(ticket, new Set()) ? stepOf(order, waiting) : null
 }
 
 /** Whether a round that has read its keys can take along the writes of its first step. No update of the round has held those back. */
-export const canTakeAlong = (order: CallOrder, { writes }: RoundStep): boolean =>
-  writes.every(({ ticket }) => ticket.blocker !== null && order.notEarlyBefore(ticket) <= MAX_WRITES_BETWEEN)
+export const canTakeAlong = ({ unsent }: CallOrder, { writes, comparing }: RoundStep): boolean =>
+  writes.every(({ ticket }) => ticket.blocker !== null) &&
+  [...writes, ...comparing].every(({ ticket }) => unsent.notEarlyBefore(ticket) <= MAX_WRITES_BETWEEN)
 
 /** Returns `start` and the updates behind it on its busiest key, up to one that waits for a call which the round cannot take along. */
 export function planRound(order: CallOrder, start: RoundStep, size: number): RoundStep[] {
@@ -48,25 +53,29 @@ export function planRound(order: CallOrder, start: RoundStep, size: number): Rou
     const waiting = ticket.call as WaitingUpdate
     for (const name of waiting.update.names) keys.add(name)
     if (waiting.round !== null || keys.size > MAX_ROUND_SIZE || !order.waitsOnlyFor(ticket, tickets)) break
-    const writes = writesAhead(order, waiting)
-    if (writes === null) break
+    const step = stepOf(order, waiting)
+    if (step === null) break
     const previous = (steps.at(-1) as RoundStep).waiting.ticket
-    if (writes.length > 0 && order.unsentBetween(previous, ticket) > MAX_WRITES_BETWEEN) break
-    steps.push({ waiting, writes })
+    const count = Math.max(step.writes.length, step.comparing.length)
+    if (count > 0 && Math.max(count, order.unsent.countBetween(previous, ticket)) > MAX_WRITES_BETWEEN) break
+    steps.push(step)
     tickets.add(ticket)
   }
   return steps
 }
 
 /** Returns null if the effect of a write is unknown, or if one is no longer held, so that the round's read may or may not show it. */
-function writesAhead(order: CallOrder, { ticket: update, update: { names } }: WaitingUpdate): WriteAhead[] | null {
+function stepOf(order: CallOrder, waiting: WaitingUpdate): RoundStep | null {
   const writes: WriteAhead[] = []
-  for (const name of names) {
-    for (const ticket of order.writes.between(itemBefore(order.updates.of(name), update), update, name)) {
+  const comparing: WriteOnKey[] = []
+  for (const name of waiting.update.names) {
+    const previous = itemBefore(order.updates.of(name), waiting.ticket)
+    for (const ticket of order.writes.between(previous, waiting.ticket, name, 'changing')) {
       const effect = order.keepsOrder && ticket.blocker !== null && ticket.held !== null ? effectOn(name, ticket.held.draft) : null
       if (effect === null) return null
       writes.push({ ticket, name, effect })
     }
+    for (const ticket of order.writes.between(previous, waiting.ticket, name, 'comparing')) comparing.push({ ticket, name })
   }
-  return writes
+  return { waiting, writes, comparing }
 }

@@ -15,9 +15,9 @@
 import { BalsaError } from '@balsa/raft'
 import { ChainLink } from '../calls/chain-link.js'
 import { ALL_KEYS } from '../order/footprint.js'
-import type { Ticket } from '../order/ticket.js'
-import type { MultiStepEnvironment } from '../calls/budget.js'
+import { hasCode, type MultiStepEnvironment } from '../calls/budget.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
+import { PrecedingWrites } from './preceding-writes.js'
 import { changesKey, RoundKeys } from './round-keys.js'
 import type { RoundLimits } from './round-limits.js'
 import { canTakeAlong, type RoundStep } from './round-plan.js'
@@ -43,12 +43,15 @@ export class Round implements RoundControl {
   /** Whether writes are applied in the order in which the round makes them. Not on etcd, or where a TTL takes several requests. */
   readonly #keepsOrder: boolean
   readonly #keys = new RoundKeys()
+  readonly #preceding: PrecedingWrites
+  readonly #countRound: () => void
   /** Resolves when the writes so far have ended, to whether their updates have settled, so that none will be repeated. */
   #written = Promise.resolve(true)
   #writes = 0
+  #writesInFlight = 0
   #lastLink: ChainLink | null = null
-  /** The latest plain write whose effect the round has predicted. */
-  #lastPlain: Ticket | null = null
+  /** Whether the cluster has responded to a request since the round last counted itself. */
+  #hasResponse = false
   #readMs = 0
   #isOver = false
   #hasConflict = false
@@ -62,33 +65,62 @@ export class Round implements RoundControl {
     this.#limits = limits
     this.#runFunction = runFunction
     this.#responsesBefore = limits.window.responses
-    this.#keepsOrder = environment.commands.order.keepsOrder && environment.commands.mayHave('keyExpiry')
+    const { order } = environment.commands
+    this.#keepsOrder = order.keepsOrder && environment.commands.mayHave('keyExpiry')
+    this.#preceding = new PrecedingWrites(order.unsent, this.#keepsOrder)
+    this.#countRound = order.roundCounter([...new Set(this.#updates.flatMap(({ update }) => update.names))])
   }
 
   /** Resolves when every update has settled or waits again. Never rejects. */
   async run(): Promise<void> {
+    const { clock, commands } = this.#environment
+    const startMs = clock.now()
     const steps = await this.#read()
-    if (steps[0] === undefined || !canTakeAlong(this.#environment.commands.order, steps[0])) return
-    for (const { writes } of steps) for (const { ticket } of writes) this.#environment.commands.order.sendEarly(ticket)
-    for (const [at, step] of steps.entries()) {
-      const { waiting } = step
-      this.#predictPlain(step)
-      for (let write = this.#heldWrite(); write !== null && this.#isOpen(waiting); write = this.#heldWrite()) await this.#progressOf(write)
-      const run = this.#isOpen(waiting) ? await this.#usableRun(waiting) : null
-      if (run === null || run.outcome === null) continue
-      if (at > 0) this.#limits.saved(this.#readMs)
-      if (!this.#keepsOrder && this.#keys.changesCompared(waiting.update, run.outcome)) await this.#written
-      if (this.#isOpen(waiting)) this.#conclude(waiting, run, run.outcome)
-      if (this.#changesBusyKey(waiting, run.outcome)) this.#limits.functionsAtOnce = 1
-      else if (run.hasPaused) this.#runAhead(steps.slice(at + 1))
-    }
-    await this.#written
+    if (steps[0] === undefined || !canTakeAlong(commands.order, steps[0])) return
+    for (const { writes, comparing } of steps) for (const { ticket } of [...writes, ...comparing]) commands.order.unsent.allowEarly(ticket)
+    await this.#runSteps(steps)
+    await this.#writesEnded()
     const left = steps.map(({ waiting }) => waiting).filter(({ isSettled }) => !isSettled)
     // Processes that compete for a key need large rounds, because only one of them wins at a time. So a cheap conflict keeps the size.
     const isCheapConflict = this.#hasConflict && this.#keys.bytesOf(left.map(({ update }) => update)) <= MAX_WASTED_BYTES
     if (!isCheapConflict) this.#limits.roundEnded(steps.length, steps.length - left.length)
-    // Another process keeps writing the key. An update whose budget ends meanwhile fails by itself.
-    if (this.#hasLostKey) await this.#first.update.budget.backOff(this.#writes).catch(() => undefined)
+    if (this.#hasLostKey) await this.#backOff(clock.now() - startMs)
+  }
+
+  async #runSteps(steps: readonly RoundStep[]): Promise<void> {
+    for (const [at, step] of steps.entries()) {
+      const { waiting } = step
+      this.#predictPlain(step)
+      while (this.#isHeld(waiting)) await this.#plainProgress()
+      const run = this.#isOpen(waiting) ? await this.#usableRun(waiting) : null
+      if (run === null || run.outcome === null) continue
+      if (at > 0) this.#limits.saved(this.#readMs)
+      if (!this.#keepsOrder && this.#keys.changesCompared(waiting.update, run.outcome)) await this.#writesEnded()
+      this.#preceding.addComparing(waiting.update, run.outcome)
+      while (this.#isHeld(waiting)) await this.#plainProgress()
+      if (this.#isOpen(waiting)) this.#conclude(waiting, run, run.outcome)
+      if (this.#changesBusyKey(waiting, run.outcome)) this.#limits.functionsAtOnce = 1
+      else if (run.hasPaused) this.#runAhead(steps.slice(at + 1))
+    }
+  }
+
+  /** The first back-off is short, because one conflict lets no call pass the writes behind this update. */
+  async #backOff(roundMs: number): Promise<void> {
+    const { conflicts, ticket, update } = this.#first
+    if (conflicts > 1) this.#environment.commands.order.keepsLosing(ticket)
+    // An update whose budget ends meanwhile fails by itself.
+    await update.budget.backOff(this.#writes, conflicts > 1 ? undefined : roundMs).catch(() => undefined)
+  }
+
+  async #writesEnded(): Promise<void> {
+    await this.#written
+    this.#count()
+  }
+
+  /** A round that waits for its writes again and again counts each time, because it holds up later calls as long as many rounds do. */
+  #count(): void {
+    if (this.#hasResponse) this.#countRound()
+    this.#hasResponse = false
   }
 
   end(): void {
@@ -123,37 +155,30 @@ export class Round implements RoundControl {
     }
   }
 
-  #predictPlain({ writes }: RoundStep): void {
-    for (const write of this.#isOver ? [] : writes) {
-      this.#keys.predictPlain(write)
-      if (write.ticket.id > (this.#lastPlain?.id ?? 0)) this.#lastPlain = write.ticket
-    }
+  #predictPlain(step: RoundStep): void {
+    if (this.#isOver) return
+    for (const write of step.writes) this.#keys.predictPlain(write)
+    this.#preceding.add(step)
   }
 
-  /** The last of the plain writes so far that later writes could overtake. */
-  #unsentWrite(): Ticket | null {
-    return this.#lastPlain && (this.#environment.commands.order.unsentUpTo(this.#lastPlain) ?? null)
+  #isHeld(waiting: WaitingUpdate): boolean {
+    return this.#isOpen(waiting) && this.#preceding.held !== undefined
   }
 
-  /** Returns that write unless the next update's write can depend on it. */
-  #heldWrite(): Ticket | null {
-    const write = this.#unsentWrite()
-    return write?.isLinkable === false ? write : null
-  }
-
-  /** Resolves when the write is sent or ends, or the round is woken. */
-  #progressOf(write: Ticket): Promise<void> {
-    return new Promise((resolve) => {
+  /** Resolves when the held write is sent or ends, or the round is woken. */
+  async #plainProgress(): Promise<void> {
+    await new Promise<void>((resolve) => {
       this.wake = resolve
-      write.onProgress(resolve)
+      this.#preceding.held?.onProgress(resolve)
     })
+    if (this.#writesInFlight === 0) this.#count()
   }
 
   /** Runs the function until it has seen what the round can confirm. Returns null if the update or the round ends first. */
   async #usableRun(waiting: WaitingUpdate): Promise<FunctionRun | null> {
     const { clock } = this.#environment
     for (let needsStored = this.#keys.of(waiting.update).some((seen) => !this.#mayRunOn(seen)); ; needsStored = true) {
-      if (needsStored) await this.#written
+      if (needsStored) await this.#writesEnded()
       if (needsStored && this.#isOpen(waiting) && this.#keys.of(waiting.update).some(isPredicted)) this.end()
       const startMs = clock.now()
       const run = waiting.run ?? this.#begin(waiting)
@@ -195,8 +220,6 @@ export class Round implements RoundControl {
 
   #conclude(waiting: WaitingUpdate, run: FunctionRun, outcome: RunOutcome): void {
     const earlier = this.#written
-    // The cluster has skipped a plain write while the function ran.
-    if (this.#heldWrite() !== null) return this.end()
     if ('changes' in outcome && !isEmpty(outcome.changes)) {
       waiting.run = null
       this.#written = this.#write(waiting, run, outcome.changes).then(async (isSettled) => (await earlier) && isSettled)
@@ -206,6 +229,7 @@ export class Round implements RoundControl {
     if (!this.#keys.areOfOneMoment(waiting.update)) return this.end()
     this.#written = earlier.then((areSettled) => {
       if (!areSettled) return false
+      this.#hasResponse ||= this.#writes === 0
       if ('error' in outcome) waiting.fail(outcome.error)
       else waiting.succeed(run.entries)
       return true
@@ -216,14 +240,17 @@ export class Round implements RoundControl {
     const { update, ticket, deadlineMs } = waiting
     const turn = { begunMs: ticket.begunMs ?? this.#environment.clock.now(), deadlineMs, responsesBefore: this.#responsesBefore }
     const confirm = this.#keys.predict(update, changes)
-    const isFirst = this.#writes++ === 0 && this.#lastPlain === null
-    const link = new ChainLink('update', { update: this.#lastLink, write: this.#unsentWrite()?.link ?? null })
+    const write = this.#preceding.takeLink()
+    const isFirst = this.#writes++ === 0 && write === null && !seen.some(isPredicted)
+    const link = new ChainLink('update', { update: this.#lastLink, write })
     this.#lastLink = link
     waiting.startWrite()
+    this.#writesInFlight += 1
     try {
       const writing = writeChanges(this.#environment, update, seen, changes, link)
       this.#environment.commands.order.sentWith(ticket, link)
       const written = await writing
+      this.#hasResponse = true
       if (written !== null) {
         confirm(written)
         waiting.succeed(withWritten(entries, written))
@@ -234,10 +261,12 @@ export class Round implements RoundControl {
       this.#hasLostKey ||= waiting === this.#first && (waiting.conflicts > 1 || this.#updates.length > 1)
       waiting.waitAgain()
     } catch (error) {
+      this.#hasResponse ||= hasCode(error, 'FENCED')
       // A refusal may be due to an earlier write, which has failed, or whose predicted values make the transaction too large.
       if (!isFirst && error instanceof BalsaError && error.family === 'refused') waiting.waitAgain()
       else waiting.fail(error)
     } finally {
+      this.#writesInFlight -= 1
       ticket.unlink()
       if (waiting.isSettled) this.#limits.window.ended(turn, update.budget.hasTime)
     }
