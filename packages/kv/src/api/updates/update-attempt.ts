@@ -54,14 +54,17 @@ export async function readKeys(environment: MultiStepEnvironment, keys: readonly
   return [await environment.store.get(key, budget.inTurn())]
 }
 
-/** Returns the new entries by the keys' indexes, or null after a conflict. Confirms the predictions in `seen`. */
+/** The new entries by the keys' indexes. After a conflict: the entries that the write has found, if it was to read them. */
+type WriteOutcome = { readonly written: Map<number, KeyValue | null> } | { readonly found: Entries | null }
+
+/** Writes unless a key has changed, and confirms the predictions in `seen`. */
 export async function writeChanges(
   { store }: MultiStepEnvironment,
   { keys, budget, fence, ttlMs: commonTtlMs }: Update,
   seen: readonly Seen[],
   { values, ttls, added }: Changes,
-  link: ChainLink,
-): Promise<Map<number, KeyValue | null> | null> {
+  { link, readsOnConflict }: { readonly link: ChainLink; readonly readsOnConflict: boolean },
+): Promise<WriteOutcome> {
   const writes = keys.flatMap((key, at) => (values[at] === undefined ? [] : [{ key, at, value: values[at] }]))
   const operations = writes.map(({ key, at, value }): Operation => {
     if (value === null) return { type: 'delete', key }
@@ -74,13 +77,17 @@ export async function writeChanges(
     {
       compare: [...fences, ...keys.map((key, at) => isStill(key, seen[at] as Seen))],
       success: [...predicted.map(({ key }) => metadataOf(key)), ...operations, ...added],
-      failure: fences.map(({ key }) => metadataOf(key)),
+      failure: [
+        ...fences.map(({ key }) => metadataOf(key)),
+        ...(readsOnConflict ? keys : []).map((key): Operation => ({ type: 'range', key })),
+      ],
     },
     ordered(budget.remaining(), { isInTurn: true, link }),
   )
   if (!succeeded) {
-    if (results[0]?.type === 'range' && results[0].entries[0]?.createRevision !== fence?.createRevision) throw refusalError('FENCED')
-    return null
+    const found = results.map((result) => (result.type === 'range' ? (result.entries[0] ?? null) : null))
+    if (fence !== undefined && found.length > 0 && found[0]?.createRevision !== fence.createRevision) throw refusalError('FENCED')
+    return { found: readsOnConflict && found.length > 0 ? found.slice(fences.length) : null }
   }
   for (const [place, { one }] of predicted.entries()) {
     const [entry] = results[place]?.type === 'range' ? results[place].entries : []
@@ -93,7 +100,7 @@ export async function writeChanges(
     else if (result?.type === 'put') written.set(at, new KeyValue(key, value, result, revision))
     else throw unexpectedResponse(result?.type ?? 'no result')
   }
-  return written
+  return { written }
 }
 
 export const withWritten = (entries: Entries, written: ReadonlyMap<number, KeyValue | null>): Entries =>

@@ -18,16 +18,20 @@ import { ALL_KEYS } from '../order/footprint.js'
 import { hasCode, type MultiStepEnvironment } from '../calls/budget.js'
 import type { FunctionRun, RunOutcome } from './function-run.js'
 import { PrecedingWrites } from './preceding-writes.js'
+import type { Lead } from './rival-lead.js'
 import { changesKey, RoundKeys } from './round-keys.js'
 import type { RoundLimits } from './round-limits.js'
 import { canTakeAlong, type RoundStep } from './round-plan.js'
-import { type Changes, isEmpty, isPredicted, readKeys, type Seen, withWritten, writeChanges } from './update-attempt.js'
+import { type Changes, type Entries, isEmpty, isPredicted, readKeys, type Seen, withWritten, writeChanges } from './update-attempt.js'
 import type { RoundControl, WaitingUpdate } from './waiting-update.js'
 
 /** A transaction's condition repeats each predicted value, so no function runs on a larger one. */
 const MAX_PREDICTED_BYTES = 64 * 1024
 /** A conflict is cheap if the updates that must be repeated have at most this many bytes of values. */
 const MAX_WASTED_BYTES = 256 * 1024
+/** A write that loses reads its keys only if they and their values had at most this size, because its session stores the result. */
+const MAX_FOUND_BYTES = 4096
+const LONG_WAIT_MS = 500
 
 type RunFunction = (waiting: WaitingUpdate, seen: readonly Seen[]) => FunctionRun
 
@@ -52,6 +56,8 @@ export class Round implements RoundControl {
   #lastLink: ChainLink | null = null
   /** Whether the cluster has responded to a request since the round last counted itself. */
   #hasResponse = false
+  /** The lead of other processes that the round has assumed. */
+  #lead: Lead | null = null
   #readMs = 0
   #isOver = false
   #hasConflict = false
@@ -78,13 +84,37 @@ export class Round implements RoundControl {
     const steps = await this.#read()
     if (steps[0] === undefined || !canTakeAlong(commands.order, steps[0])) return
     for (const { writes, comparing } of steps) for (const { ticket } of [...writes, ...comparing]) commands.order.unsent.allowEarly(ticket)
+    if (this.#followsRivals) await this.#assumeLead()
     await this.#runSteps(steps)
     await this.#writesEnded()
+    // The function cannot run on the assumed value.
+    if (this.#lead !== null && this.#writes === 0) this.#limits.lead.forget()
     const left = steps.map(({ waiting }) => waiting).filter(({ isSettled }) => !isSettled)
     // Processes that compete for a key need large rounds, because only one of them wins at a time. So a cheap conflict keeps the size.
     const isCheapConflict = this.#hasConflict && this.#keys.bytesOf(left.map(({ update }) => update)) <= MAX_WASTED_BYTES
     if (!isCheapConflict) this.#limits.roundEnded(steps.length, steps.length - left.length)
     if (this.#hasLostKey) await this.#backOff(clock.now() - startMs)
+  }
+
+  get #followsRivals(): boolean {
+    if (!this.#limits.lead.hasRival || !this.#environment.commands.order.checksDependencies()) return false
+    const { update } = this.#first
+    return this.#steps[0]?.writes.length === 0 && update.names.join('').length + this.#keys.bytesOf([update]) <= MAX_FOUND_BYTES
+  }
+
+  /** Predicts what other processes will have written, by running the first function once for each step of their lead (rival-lead.ts). */
+  async #assumeLead(): Promise<void> {
+    const [first, lead] = [this.#first, this.#limits.lead.usual]
+    if (lead === null || !this.#limits.mayPredict) return
+    const { update } = first
+    for (let step = 0; step < Math.max(1, lead.steps); step++) {
+      const run = await this.#usableRun(first)
+      if (run === null || run.outcome === null || run.hasPaused || 'error' in run.outcome) return
+      if (!lead.names.every((name) => changesKey(run.outcome, update.names.indexOf(name)))) return
+      this.#keys.predictRival(update, lead.names, lead.steps === 0 ? [] : run.outcome.changes.values)
+      this.#lead = lead
+      first.run = null
+    }
   }
 
   async #runSteps(steps: readonly RoundStep[]): Promise<void> {
@@ -104,12 +134,16 @@ export class Round implements RoundControl {
     }
   }
 
-  /** The first back-off is short, because one conflict lets no call pass the writes behind this update. */
+  /**
+   * The first back-off is short, because one conflict lets no call pass the writes behind this update. So is that of an update which has
+   * waited long and knows its rivals' lead: its next round may well win, and long pauses would let its line grow without end.
+   */
   async #backOff(roundMs: number): Promise<void> {
-    const { conflicts, ticket, update } = this.#first
+    const { conflicts, ticket, update, madeMs } = this.#first
+    const isShort = conflicts === 1 || (this.#limits.lead.isKnown && this.#environment.clock.now() - madeMs > LONG_WAIT_MS)
     if (conflicts > 1) this.#environment.commands.order.keepsLosing(ticket)
     // An update whose budget ends meanwhile fails by itself.
-    await update.budget.backOff(this.#writes, conflicts > 1 ? undefined : roundMs).catch(() => undefined)
+    await update.budget.backOff(this.#writes, isShort ? roundMs : undefined).catch(() => undefined)
   }
 
   async #writesEnded(): Promise<void> {
@@ -241,27 +275,27 @@ export class Round implements RoundControl {
     const turn = { begunMs: ticket.begunMs ?? this.#environment.clock.now(), deadlineMs, responsesBefore: this.#responsesBefore }
     const confirm = this.#keys.predict(update, changes)
     const write = this.#preceding.takeLink()
-    const isFirst = this.#writes++ === 0 && write === null && !seen.some(isPredicted)
+    const readsOnConflict = waiting === this.#first && this.#followsRivals
+    const isFirst = this.#writes++ === 0 && write === null && !readsOnConflict && !seen.some(isPredicted)
     const link = new ChainLink('update', { update: this.#lastLink, write })
     this.#lastLink = link
     waiting.startWrite()
     this.#writesInFlight += 1
     try {
-      const writing = writeChanges(this.#environment, update, seen, changes, link)
+      const writing = writeChanges(this.#environment, update, seen, changes, { link, readsOnConflict })
       this.#environment.commands.order.sentWith(ticket, link)
-      const written = await writing
+      const outcome = await writing
       this.#hasResponse = true
-      if (written !== null) {
-        confirm(written)
-        waiting.succeed(withWritten(entries, written))
+      if ('written' in outcome) {
+        if (readsOnConflict) this.#limits.lead.record(this.#lead)
+        confirm(outcome.written)
+        waiting.succeed(withWritten(entries, outcome.written))
         return true
       }
-      waiting.conflicts += 1
-      this.#hasConflict = true
-      this.#hasLostKey ||= waiting === this.#first && (waiting.conflicts > 1 || this.#updates.length > 1)
-      waiting.waitAgain()
+      this.#conflicted(waiting, outcome.found)
     } catch (error) {
       this.#hasResponse ||= hasCode(error, 'FENCED')
+      if (waiting === this.#first) this.#limits.lead.forget()
       // A refusal may be due to an earlier write, which has failed, or whose predicted values make the transaction too large.
       if (!isFirst && error instanceof BalsaError && error.family === 'refused') waiting.waitAgain()
       else waiting.fail(error)
@@ -273,5 +307,15 @@ export class Round implements RoundControl {
     this.end()
     // A write with an unknown outcome may have let the later ones through, so the updates between them must not run again.
     return waiting.isSettled
+  }
+
+  #conflicted(waiting: WaitingUpdate, found: Entries | null): void {
+    waiting.conflicts += 1
+    this.#hasConflict = true
+    if (waiting === this.#first) {
+      this.#hasLostKey = waiting.conflicts > 1 || this.#updates.length > 1
+      this.#limits.lead.record(found && this.#keys.leadOf(waiting.update, found))
+    }
+    waiting.waitAgain()
   }
 }
