@@ -15,9 +15,10 @@ import { HEADER, requestOf, ScriptedEtcd, type ScriptedStream } from './scripted
 const WRITE_MS = 20
 
 /** A server with one key, which applies the transactions that are in flight together in reverse order. */
-function reversingEtcd() {
+function reversingEtcd(grantMs = 0) {
   const etcd = new ScriptedEtcd()
   const written: string[] = []
+  const methods: string[] = []
   let entry = { key: Uint8Array.of(107), value: new Uint8Array(0) as Uint8Array, createRevision: 1, modRevision: 1, version: 1 }
   const apply = (stream: ScriptedStream, { compare, success }: TxnRequest): void => {
     const before = entry
@@ -34,15 +35,17 @@ function reversingEtcd() {
   }
   const inFlight: (() => void)[] = []
   etcd.react = (stream, message) => {
+    methods.push(stream.method)
     const header = HEADER(entry.modRevision)
     if (stream.method === 'Range') return stream.answer(encodeRangeResponse({ header, kvs: [entry], count: 1 }))
-    if (stream.method === 'LeaseGrant') return stream.answer(encodeLeaseGrantResponse({ header, ...decodeLeaseGrantRequest(message) }))
+    const grant = (): void => stream.answer(encodeLeaseGrantResponse({ header, ...decodeLeaseGrantRequest(message) }))
+    if (stream.method === 'LeaseGrant') return grantMs === 0 ? grant() : void etcd.clock.setTimer(grantMs, grant)
     const txn = requestOf('Txn', stream, message)
     if (txn === null) return stream.status(12)
     inFlight.push(() => apply(stream, txn))
     etcd.clock.setTimer(WRITE_MS, () => inFlight.pop()?.())
   }
-  return { etcd, store: etcd.store(), written }
+  return { etcd, store: etcd.store(), written, methods }
 }
 
 it('updates of a busy key run at most twice', async () => {
@@ -58,6 +61,18 @@ it('messages keep the order of their calls, through any handle of the channel', 
   await etcd.settle(Promise.all([1, 2, 3, 4].map((message) => store.namespace('a/').channel('chat').publish(message))))
   expect(written).toEqual(['1', '2', '3', '4'])
 })
+
+it.each([30_000, 600_000])(
+  "puts with a TTL of %i ms grant their leases outside the key's turns, and renew them after a wait",
+  async (ttlMs) => {
+    const { etcd, store, written, methods } = reversingEtcd(WRITE_MS)
+    const put = (value: string) => store.transaction({ success: [{ type: 'put', key: 'k', value, ttlMs }] })
+    const results = await etcd.settle(Promise.all([...'abcde'].map(put)))
+    expect([written.join(''), etcd.clock.now()]).toEqual(['abcde', 6 * WRITE_MS])
+    expect(methods.filter((method) => method === 'LeaseKeepAlive')).toHaveLength(2)
+    expect(results.at(-1)?.results).toMatchObject([{ previous: null }])
+  },
+)
 
 it('channels of one name in different namespaces do not wait for each other', async () => {
   const { etcd, store } = reversingEtcd()

@@ -2,7 +2,7 @@
 import { BalsaError } from '@balsa/raft'
 import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
 import type { CommandResult } from '../../model/result.js'
-import type { PutOperation, Txn, TxnOperation } from '../../model/txn.js'
+import type { OperationOutcome, PutOperation, Txn, TxnOperation, TxnOutcome } from '../../model/txn.js'
 import { NO_KEYS, txnFootprint } from '../order/footprint.js'
 import { ordered, type Ordering } from '../order/order-option.js'
 import type { Ticket } from '../order/ticket.js'
@@ -11,6 +11,8 @@ import { type Budget, type MultiStepEnvironment, hasCode } from '../calls/budget
 
 /** A put with a TTL above this revokes the key's previous lease. Otherwise a key that is rewritten often would pile up empty leases. */
 const MAX_ORPHAN_TTL_MS = 60_000
+/** A write that has waited longer than this with its leases renews them, so that the wait does not shorten the TTL. */
+const MAX_UNRENEWED_MS = 50
 
 /** Grants a lease for each put that has a TTL, and runs the transaction with those leases. */
 export async function writeWithGrantedLeases(
@@ -24,32 +26,36 @@ export async function writeWithGrantedLeases(
   if (!isInTurn) commands.requireOpen('transaction')
   const ticket = isInTurn ? order.enterSent(() => txnFootprint(txn)) : order.enter('write', () => txnFootprint(txn))
   try {
-    // On etcd the wait can be long, and would shorten the TTL. Elsewhere all later writes wait for this one, so it grants its leases first.
-    if (!order.keepsOrder) await turnOf(order, ticket, budget.limits())
     return await grantAndWrite(environment, txn, budget, ticket)
   } finally {
     order.leave(ticket)
   }
 }
 
+/** The grants do not wait for the ticket's turn, so that a turn on a key takes one request. */
 async function grantAndWrite(environment: MultiStepEnvironment, txn: Txn, budget: Budget, ticket: Ticket): Promise<CommandResult> {
-  const { commands } = environment
+  const { commands, clock } = environment
   for (;;) {
     const granted: bigint[] = []
     const unused: bigint[] = []
     const leased = await mapPuts(txn, async ({ ttlMs, ...put }) => {
       if (ttlMs === undefined) return put
+      const revokesReplaced = ttlMs > MAX_ORPHAN_TTL_MS
+      // On etcd every put returns the previous entry anyway.
+      const asksPut = revokesReplaced && !commands.order.keepsOrder
       const [lease, replaced] = await Promise.all([
         grant(environment, ttlMs, budget),
-        ttlMs > MAX_ORPHAN_TTL_MS ? leaseOf(environment, put.key, budget) : 0n,
+        revokesReplaced && !asksPut ? leaseOf(environment, put.key, budget) : 0n,
       ])
       granted.push(lease)
       unused.push(replaced)
-      return { ...put, lease }
+      return { ...put, lease, previous: put.previous || asksPut }
     })
     try {
       const draft = { type: 'txn', stamp: null, txn: leased } as const
+      const grantedMs = clock.now()
       await turnOf(commands.order, ticket, budget.limits())
+      const renewals = clock.now() - grantedMs > MAX_UNRENEWED_MS ? granted.map((lease) => renew(environment, lease, budget)) : []
       // The ticket stands for this write.
       const options = ordered(budget.remaining(), { isInTurn: true, footprint: NO_KEYS })
       const written = commands.write(
@@ -60,16 +66,19 @@ async function grantAndWrite(environment: MultiStepEnvironment, txn: Txn, budget
       )
       commands.order.sent(ticket)
       const result = await written
+      commands.order.leave(ticket)
+      await Promise.all(renewals)
       const responses = result.type === 'txn' ? (result.responses ?? []) : []
       const used = new Set(responses.map((response) => (response.type === 'put' ? response.record.lease : 0n)))
       unused.push(...granted.filter((lease) => !used.has(lease)))
-      return result
+      if (result.type !== 'txn' || result.responses === null) return result
+      return { ...result, ...takeReplaced(txn, { succeeded: result.succeeded, responses }, unused) }
     } catch (error) {
       if (error instanceof BalsaError && error.family === 'refused') unused.push(...granted)
       // Retry LEASE_NOT_FOUND if a lease granted above expired before the put. If all still exist, the missing lease is the caller's.
       if (!hasCode(error, 'LEASE_NOT_FOUND') || (await allExist(environment, granted, budget))) throw error
     } finally {
-      for (const lease of unused) void revokeIfEmpty(environment, lease)
+      for (const lease of new Set(unused)) void revokeIfEmpty(environment, lease)
     }
   }
 }
@@ -81,6 +90,27 @@ async function mapPuts(txn: Txn, map: (put: PutOperation) => Promise<PutOperatio
   }
   const [success, failure] = await Promise.all([Promise.all(txn.success.map(mapOne)), Promise.all(txn.failure.map(mapOne))])
   return { compares: txn.compares, success, failure }
+}
+
+/** Adds the leases that puts with a long TTL have replaced to `replaced`. Drops the previous entries that `txn` did not ask for. */
+function takeReplaced(txn: Txn, { succeeded, responses }: TxnOutcome, replaced: bigint[]): TxnOutcome {
+  const take = (response: OperationOutcome, at: number): OperationOutcome => {
+    const operation = (succeeded ? txn.success : txn.failure)[at]
+    if (response.type === 'txn' && operation?.type === 'txn')
+      return { type: 'txn', outcome: takeReplaced(operation.txn, response.outcome, replaced) }
+    if (response.type !== 'put' || operation?.type !== 'put' || (operation.ttlMs ?? 0) <= MAX_ORPHAN_TTL_MS) return response
+    replaced.push(response.previous?.lease ?? 0n)
+    return operation.previous ? response : { ...response, previous: null }
+  }
+  return { succeeded, responses: responses.map(take) }
+}
+
+async function renew({ store }: MultiStepEnvironment, lease: bigint, budget: Budget): Promise<void> {
+  try {
+    await store.keepLeaseAlive(lease, budget.inTurn())
+  } catch {
+    // The write reports a lease that has expired. Any other still lasts for its TTL after the call.
+  }
 }
 
 async function allExist({ store }: MultiStepEnvironment, leases: readonly bigint[], budget: Budget): Promise<boolean> {
@@ -105,7 +135,6 @@ async function grant({ store, random }: MultiStepEnvironment, ttlMs: number, bud
 }
 
 async function leaseOf({ store }: MultiStepEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
-  // Read the value too: from 3.7, etcd omits the lease from a keys-only range.
   return (await store.get(key, budget.inTurn()))?.lease ?? 0n
 }
 
