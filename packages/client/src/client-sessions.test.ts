@@ -241,6 +241,42 @@ describe('a full disk', () => {
     expect([new Set(await cluster.settle(Promise.all(codes))), cluster.value('old')]).toEqual([new Set(['NO_SPACE']), null])
   })
 
+  it.each(['put', 'update'])('fails a refused %s for a read that waits for it, at once if the disk has stayed full', async (kind) => {
+    const { cluster, client } = await filled(7, Infinity)
+    const list = async () => {
+      const startMs = cluster.clock.now()
+      const write = (key: string) => (kind === 'put' ? client.put(key, '') : client.update(key, () => ''))
+      const codes = ['items/1', 'items/2'].map((key) => write(key).catch((error: BalsaError) => error.code))
+      const [{ count }, ...failures] = await cluster.settle(Promise.all([client.range({ prefix: 'items/' }), ...codes]))
+      expect([count, failures]).toEqual([0, ['NO_SPACE', 'NO_SPACE']])
+      return cluster.clock.now() - startMs
+    }
+    expect(await list()).toBeLessThan(3000)
+    await cluster.clock.advanceAsync(5000)
+    expect(await list()).toBeLessThan(50)
+  })
+
+  it('keeps retrying the puts that a read does not wait for', async () => {
+    const { cluster, client } = await filled(7, 6000)
+    const codes = ['a', 'b', 'c'].map((key) =>
+      client.put(key, 'v').then(
+        () => 'ok',
+        (error: BalsaError) => error.code,
+      ),
+    )
+    expect(await cluster.settle(Promise.all([...codes, client.get('b')]))).toEqual(['ok', 'NO_SPACE', 'ok', null])
+  })
+
+  it('fails no put for a read during a leadership transfer, also if the disk was full earlier', async () => {
+    const { cluster, client } = await filled(7, 4000)
+    await cluster.settle(client.put('new', '1'))
+    await cluster.clock.advanceAsync(5000)
+    const untilMs = cluster.clock.now() + 1000
+    cluster.member('a:1').script = (request) => (/put/.test(kindOf(request)) && cluster.clock.now() < untilMs ? { refuse } : 'serve')
+    const [, entry] = await cluster.settle(Promise.all([client.put('new', '2'), client.get('new')]))
+    expect(entry?.text()).toBe('2')
+  })
+
   it('keeps retrying an update if only puts wait for it', async () => {
     const { cluster, client } = await filled(7, 6000)
     await cluster.settle(Promise.all([client.update('new', () => '1'), client.put('new', '2')]))

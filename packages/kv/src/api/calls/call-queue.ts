@@ -127,8 +127,7 @@ export class CallQueue {
       onOpen: () => this.#pump(),
       onFailed: (error) => this.#refuseWaitingWrites(error),
     })
-    const heldWrites = (): Draft[] => this.#held.keys().flatMap(({ ticket }) => ticket?.held?.draft ?? [])
-    this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight, heldWrites)
+    this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight, () => this.#held.keys())
     this.#lines = [this.#writes, this.#reads, this.#batches, this.#renewals]
     this.#gets = new GetBatcher(environment, (request, given, resolve, reject) => {
       this.#batches.waiting.add(new Call(environment, this.#owner, false, given, resolve, reject), { request, bytes: 0 })
@@ -244,6 +243,7 @@ export class CallQueue {
       this.#pumpSoon()
     }
     ticket.wait(call, onTurn, 'draft' in work ? work : null)
+    this.#writes.unblockSoon()
   }
 
   /** Returns the size of the call in bytes, or 0 if it was not held. */
@@ -294,6 +294,7 @@ export class CallQueue {
   }
 
   #finished(call: Call, unanswered: boolean): void {
+    if (!unanswered) this.#writes.answered(call)
     const line = this.#remove(call)
     // An aborted call says nothing about the load. Nor does one that was retried until it timed out: it has met an outage.
     const showsLoad = !unanswered || (call.hasTimedOut && call.lastError === null)

@@ -12,7 +12,8 @@
  * stays linear in the writes in flight. A member that reports a timeout is the exception: it still has the proposals, and merges retries
  * with them only until they are applied. All writes then retry at once, in order, so that none enters the log twice.
  *
- * A full disk refuses only writes that add data. Such writes are failed if they block a delete, which may free space or release a lock.
+ * A full disk refuses only writes that add data. Such writes are failed if they block a read, or a delete, which may free space or release
+ * a lock.
  */
 import { type BalsaError, invariant } from '@balsa/raft'
 import { CallMap, hasRule, Line, WriteWindow } from '@balsa/raft/internal'
@@ -63,7 +64,7 @@ type Keeper = Pick<SessionKeeper, 'now' | 'need' | 'needNone' | 'lastError'>
 export class WriteQueue {
   readonly #environment: CallEnvironment
   readonly #keeper: Keeper
-  readonly #laterWrites: () => readonly Draft[]
+  readonly #heldCalls: () => readonly Call[]
   readonly #window: WriteWindow
   readonly #series: PutSeries
   readonly #waiting: Line<Call, Write>
@@ -80,11 +81,14 @@ export class WriteQueue {
   /** Set once the cluster is known to check dependencies. It stays set while a member reopens and does not know its version. */
   #checksDependencies = false
   /** When the first and the latest of the current series of NO_SPACE refusals arrived. */
-  #fullDisk: { readonly sinceMs: number; heardMs: number } | null = null
+  #fullDisk: { readonly sinceMs: number; heardMs: number; readonly refusal: BalsaError } | null = null
+  /** Whether such a series has outlasted its grace, and the cluster has accepted no data since. */
+  #staysFull = false
+  #isUnblockDue = false
 
-  /** `laterWrites` returns the writes that wait for their turn, and will then be added. */
-  constructor(environment: CallEnvironment, keeper: Keeper, maxInFlight: number, laterWrites: () => readonly Draft[]) {
-    this.#laterWrites = laterWrites
+  /** `heldCalls` returns the reads and writes that wait for their turn. */
+  constructor(environment: CallEnvironment, keeper: Keeper, maxInFlight: number, heldCalls: () => readonly Call[]) {
+    this.#heldCalls = heldCalls
     this.#environment = environment
     this.#keeper = keeper
     this.#window = new WriteWindow(environment.clock, maxInFlight)
@@ -113,6 +117,23 @@ export class WriteQueue {
   add(call: Call, draft: Draft, bytes: number): void {
     if (this.size === 0) this.#window.reset()
     this.#waiting.add(call, { draft, bytes, number: this.#nextNumber++, stage: 'waiting' })
+    this.unblockSoon()
+  }
+
+  /** Records that the cluster has responded to a write. Call before `remove`. */
+  answered(call: Call): void {
+    const write = this.#staysFull ? this.#inFlight.get(call) : undefined
+    if (write !== undefined && addsData(write.draft)) this.#staysFull = false
+  }
+
+  /** If the disk stays full, fails the writes that block a read or a delete. Call when a call has begun to wait. */
+  unblockSoon(): void {
+    if (!this.#staysFull || this.#isUnblockDue) return
+    this.#isUnblockDue = true
+    this.#environment.clock.defer(() => {
+      this.#isUnblockDue = false
+      this.#unblock()
+    })
   }
 
   /** Removes the call and returns its size in bytes, or null if it is not in this queue. */
@@ -155,7 +176,10 @@ export class WriteQueue {
     if (write === undefined) return
     this.#setStage(write, 'failed')
     if (call === this.#oldest || !timedOutAtMember(call)) this.#isRejoining = false
-    if (call === this.#oldest && call.lastError?.code === 'NO_SPACE') this.#failWritesBlockingDeletes(call.lastError)
+    if (call === this.#oldest && call.lastError?.code === 'NO_SPACE') this.#diskIsFull(call.lastError)
+    // The oldest write may be sent again in this event-loop iteration.
+    if (call === this.#oldest) this.#unblock()
+    else this.unblockSoon()
   }
 
   retryDue(call: Call): void {
@@ -203,22 +227,30 @@ export class WriteQueue {
     if (batch.state === 'open' && backend.checksOrder === false) clock.defer(() => (batch.state = 'closed'))
   }
 
-  /** If the disk stays full, fails each write that adds data and is queued ahead of a write that adds none, such as a delete. */
-  #failWritesBlockingDeletes(refusal: BalsaError): void {
+  #diskIsFull(refusal: BalsaError): void {
     const nowMs = this.#environment.clock.now()
-    if (this.#fullDisk === null || nowMs - this.#fullDisk.heardMs > FULL_DISK_GRACE_MS) this.#fullDisk = { sinceMs: nowMs, heardMs: nowMs }
+    if (this.#fullDisk === null || nowMs - this.#fullDisk.heardMs > FULL_DISK_GRACE_MS)
+      this.#fullDisk = { sinceMs: nowMs, heardMs: nowMs, refusal }
     this.#fullDisk.heardMs = nowMs
-    if (nowMs - this.#fullDisk.sinceMs < FULL_DISK_GRACE_MS) return
-    const ahead: Call[] = []
-    for (const writes of [this.#inFlight, this.#waiting]) {
-      for (const call of writes.keys()) {
-        const { draft, stage } = writes.get(call) as Write
-        if (!addsData(draft) || call.hasFallback) for (const refused of ahead.splice(0)) refused.fail(refusal)
-        // A write that awaits its response is left until it has been refused too, or its outcome would be unknown.
-        else if (stage !== 'sent') ahead.push(call)
-      }
+    this.#staysFull ||= nowMs - this.#fullDisk.sinceMs >= FULL_DISK_GRACE_MS
+  }
+
+  #unblock(): void {
+    if (!this.#staysFull || this.#fullDisk === null || this.#retrying === 0) return
+    // The latest error may be a redirect, because a client also tries the other members.
+    const { heardMs, refusal } = this.#fullDisk
+    if (this.#environment.clock.now() - heardMs > FULL_DISK_GRACE_MS) return
+    let isAwaited = this.#heldCalls().some(awaitsAllWrites)
+    // Go backwards, because a read waits for the last of its writes first.
+    for (const call of [...this.#inFlight.keys(), ...this.#waiting.keys()].reverse()) {
+      const write = this.#inFlight.get(call) ?? this.#waiting.get(call)
+      if (write === undefined) continue
+      const isRefused = addsData(write.draft) && !call.hasFallback
+      const mustFail = isRefused ? isAwaited || blocksRead(call) : call.lastError?.code === 'NO_SPACE' && blocksRead(call)
+      isAwaited ||= !isRefused
+      // A write that awaits its response is left until it has been refused too, or its outcome would be unknown.
+      if (mustFail && write.stage !== 'sent' && write.stage !== 'probing') call.fail(refusal)
     }
-    if (!this.#laterWrites().every(addsData)) for (const refused of ahead) refused.fail(refusal)
   }
 
   #sortWaiting(): void {
@@ -275,6 +307,14 @@ export class WriteQueue {
     write.stage = stage
     invariant(this.#retrying >= 0 && this.#retrying <= this.#inFlight.size, 'only writes in flight are retried')
   }
+}
+
+const blocksRead = ({ ticket }: Call): boolean => [...(ticket?.blocked ?? [])].some(({ kind }) => kind === 'read')
+
+/** Whether a held call is a delete, or a read that waits for a call which has yet to pass through the queue. */
+function awaitsAllWrites({ ticket, hasFallback }: Call): boolean {
+  const draft = ticket?.held?.draft
+  return draft === undefined ? ticket?.blocker?.phase !== 'sent' : hasFallback || !addsData(draft)
 }
 
 const isRetrying = (stage: Stage): boolean => stage !== 'waiting' && stage !== 'sent'
