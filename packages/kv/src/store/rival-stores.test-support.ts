@@ -7,7 +7,7 @@ import { EmbeddedStore } from './embedded-store.js'
 export const ROUND_TRIP_MS = 10
 
 /** Two stores on one state machine. A request of `store` takes a round trip, and one of `rival` no time. */
-export async function rivalStores(options: { maxCalls?: number; deadlineMs?: number } = {}) {
+export async function rivalStores(options: { maxCalls?: number; deadlineMs?: number; strictOrder?: boolean } = {}) {
   const clock = new ManualClock()
   const machine = new KvStateMachine()
   const apply = (command: Uint8Array) => {
@@ -21,14 +21,22 @@ export async function rivalStores(options: { maxCalls?: number; deadlineMs?: num
   const hidden = new Set<string>()
   const queries: string[] = []
   const proposals: Uint8Array[] = []
+  const outage = { untilMs: 0 }
   const open = (delayMs: number) =>
     new EmbeddedStore(
       {
-        propose: async (command) => (proposals.push(command), await sleep(delayMs), { result: apply(command) }),
+        async propose(command) {
+          proposals.push(command)
+          await sleep(delayMs)
+          if (clock.now() < outage.untilMs) throw new BalsaError('NO_LEADER', 'scripted')
+          return { result: apply(command) }
+        },
         watches: machine.watches,
         async readWithAge(query) {
           await sleep(delayMs)
-          const text = JSON.stringify(query, (_, value: unknown) => (value instanceof Uint8Array ? String.fromCharCode(...value) : value))
+          const text = JSON.stringify(query, (_, value: unknown) =>
+            value instanceof Uint8Array ? String.fromCharCode(...value) : typeof value === 'bigint' ? `${value}` : value,
+          )
           queries.push(text)
           if ([...hidden].some((key) => text.includes(key))) throw new BalsaError('INVALID', 'scripted')
           return { answer: machine.query(query), ageMs: 0 }
@@ -41,5 +49,5 @@ export async function rivalStores(options: { maxCalls?: number; deadlineMs?: num
   await clock.settled(Promise.all([store.put('warm', ''), rival.put('warm', '')]))
 
   const read = async (key = 'k') => (await clock.settled(rival.get(key)))?.text()
-  return { clock, store, rival, read, sleep, hidden, queries, proposals }
+  return { clock, store, rival, read, sleep, hidden, queries, proposals, outage }
 }

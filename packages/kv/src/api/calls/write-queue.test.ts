@@ -11,7 +11,7 @@ import { EmbeddedStore } from '../../store/embedded-store.js'
 type Route = number | 'refused' | 'unknown' | 'lost'
 
 /** Creates a store over a real state machine. `script.route` decides the delay or failure of each proposal. */
-async function setup(clusterVersion: number, seed = 1) {
+async function setup(clusterVersion: number, seed = 1, strictOrder = false) {
   const clock = new ManualClock()
   const machine = new KvStateMachine()
   const script = { route: (_value: string): Route => 1, skewMs: 0, sent: [] as string[] }
@@ -39,7 +39,7 @@ async function setup(clusterVersion: number, seed = 1) {
       readWithAge: async (query) => ({ answer: machine.query(query), ageMs: 0 }),
       clusterVersion: () => machine.clusterVersion,
     },
-    { clock, random: new SeededRandom(seed) },
+    { clock, random: new SeededRandom(seed), strictOrder },
   )
   await clock.settled(store.put('k', ''))
   script.sent.length = 0
@@ -137,10 +137,15 @@ describe('at cluster version 4', () => {
   })
 })
 
-describe.each([6, 7])('at cluster version %i', (clusterVersion) => {
+describe.each([
+  [6, true],
+  [7, true],
+  [6, false],
+  [7, false],
+])('at cluster version %i, with strictOrder: %s', (clusterVersion, strictOrder) => {
   const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [1, 2, 3]
   it.each(seeds)('updates and plain writes keep their order through conflicts and failures (BALSA_SEED=%i)', async (seed) => {
-    const { clock, store, script, value, apply } = await setup(clusterVersion, seed)
+    const { clock, store, script, value, apply } = await setup(clusterVersion, seed, strictOrder)
     const random = new SeededRandom(seed)
     const [keys, faults] = [['a', 'b', 'c'], random.pick([0, 0.02, 0.1])]
     script.route = () => (random.bool(faults) ? random.pick<Route>([random.int(50), 'refused', 'unknown', 'lost']) : 2)
@@ -160,7 +165,7 @@ describe.each([6, 7])('at cluster version %i', (clusterVersion) => {
     const codes = await clock.settled(codesOf(calls))
     await clock.advanceAsync(1000)
     const stored = keys.map((key) => value(key).match(/\d+/g)?.map(Number) ?? [])
-    for (const numbers of [plainRevisions.filter(() => true), ...stored])
+    for (const numbers of strictOrder ? [plainRevisions.filter(() => true), ...stored] : stored)
       expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b))
     for (const [at, code] of codes.entries())
       if (code !== 'OUTCOME_UNKNOWN') expect([at, stored.flat().includes(at)]).toEqual([at, code === 'ok'])

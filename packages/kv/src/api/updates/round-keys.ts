@@ -64,11 +64,11 @@ export class RoundKeys {
     return steps < 0 ? null : { names: moved, steps }
   }
 
-  /** Records that another process will have written `values` to these keys of the update. Without a value, it writes the same one again. */
-  predictRival(update: Update, names: readonly string[], values: Changes['values'] = []): void {
+  /** Records that another process will have written `values` to these keys of the update. With null, it writes the same ones again. */
+  predictRival(update: Update, names: readonly string[], values: Changes['values'] | null): void {
     for (const [at, name] of update.names.entries()) {
       if (!names.includes(name)) continue
-      const { [at]: value = valueOf(this.#known.get(name) as Seen) } = values
+      const value = values === null ? valueOf(this.#known.get(name) as Seen) : (values[at] ?? null)
       this.#predictValue(name, value && new Uint8Array(value))
     }
   }

@@ -111,7 +111,7 @@ export class Round implements RoundControl {
       const run = await this.#usableRun(first)
       if (run === null || run.outcome === null || run.hasPaused || 'error' in run.outcome) return
       if (!lead.names.every((name) => changesKey(run.outcome, update.names.indexOf(name)))) return
-      this.#keys.predictRival(update, lead.names, lead.steps === 0 ? [] : run.outcome.changes.values)
+      this.#keys.predictRival(update, lead.names, lead.steps === 0 ? null : run.outcome.changes.values)
       this.#lead = lead
       first.run = null
     }

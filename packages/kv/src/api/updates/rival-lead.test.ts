@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest'
+import { rivalStores } from '../../store/rival-stores.test-support.js'
+
+const RIVAL_CALLS = 200
+const GAP_MS = 5
+
+/** The rival counts twice in each of the store's round trips, so no value that the store reads is still there when it writes. */
+async function setup() {
+  const stores = await rivalStores()
+  const { rival, sleep } = stores
+  const count = () => rival.json<{ n: number }>().update('k', ({ n } = { n: 0 }) => ({ n: n + 1 }))
+  const rivalEnded = Promise.all(Array.from({ length: RIVAL_CALLS }, (_, at) => sleep(1 + at * GAP_MS).then(count)))
+  return { ...stores, rivalEnded, json: stores.store.json<{ n: number }>() }
+}
+
+it('updates win against a rival that makes the same change, in call order and once each', async () => {
+  const { json, clock, rivalEnded } = await setup()
+  const ours = await clock.settled(Promise.all(Array.from({ length: 8 }, () => json.update('k', ({ n } = { n: 0 }) => ({ n: n + 1 })))))
+  const counts = ours.map((value) => Number(value?.n))
+  expect(counts).toEqual(counts.toSorted((a, b) => a - b))
+  expect(counts.at(-1)).toBeLessThan(RIVAL_CALLS / 2)
+  const theirs = await clock.settled(rivalEnded)
+  expect(new Set([...counts, ...theirs.map((value) => value?.n)]).size).toBe(RIVAL_CALLS + 8)
+  expect(await clock.settled(json.get('k'))).toEqual({ n: RIVAL_CALLS + 8 })
+})
+
+it('no update fails because of a value that was only assumed', async () => {
+  const { store, rival, clock, sleep } = await rivalStores()
+  let stored = 0
+  for (let at = 0; at < RIVAL_CALLS; at++) void sleep(1 + at * GAP_MS).then(async () => (stored = await rival.increment('k')))
+  let refusals = 0
+  const first = store.json<number>().update('k', (n = 0) => {
+    if (n > stored + 1) throw new Error(`refusal ${++refusals}`)
+    return n + 1
+  })
+  const others = [1, 2, 3].map(() => store.json<number>().update('k', (n = 0) => n + 1))
+  expect((await clock.settled(Promise.all([first, ...others]))).at(-1)).toBe(RIVAL_CALLS + 4)
+  expect(refusals).toBeGreaterThan(0)
+})
+
+it("a function runs only on stored values if the rival's changes differ from its own", async () => {
+  const { json, clock } = await setup()
+  const seen: number[] = []
+  const addMany = ({ n } = { n: 0 }) => ({ n: n + 1000 })
+  await clock.settled(Promise.all([json.update('k', (value) => (seen.push(value?.n ?? 0), addMany(value))), json.update('k', addMany)]))
+  expect(Math.max(...seen)).toBe(RIVAL_CALLS)
+})
