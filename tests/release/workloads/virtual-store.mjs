@@ -13,6 +13,9 @@ const SEGMENT_BYTES = 1024 * 1024
 const ignore = () => undefined
 
 /**
+ * @typedef {{ roundTripMs?: number, megabits?: number }} Speed
+ * @typedef {{ diskBytes?: number, clusterVersion?: number }} Member
+ *
  * @typedef {object} Build
  * @property {typeof import('@balsa/raft')} raft
  * @property {typeof import('@balsa/raft/internal')} internal
@@ -44,12 +47,17 @@ export class VirtualStore {
   #syncMs = SYNC_MS
   #lifecycle
 
-  /** @param {Build} build @param {number} seed @param {{ roundTripMs?: number, megabits?: number }} speed */
-  constructor(build, seed, { roundTripMs = 1, megabits = 1000 }) {
+  /** @param {Build} build @param {number} seed @param {Speed} speed @param {Member} member */
+  constructor(build, seed, speed, member = {}) {
     this.#build = build
     this.#random = new SeededRandom(seed)
-    this.#lifecycle = this.#member()
-    this.#link = new Link(this.clock, { roundTripMs, megabits }, (connection) => this.#lifecycle.front.service.accept(connection))
+    this.#lifecycle = this.#member(member)
+    this.#link = this.newLink(speed)
+  }
+
+  /** Returns a link for a client at another distance. @param {Speed} speed */
+  newLink({ roundTripMs = 1, megabits = 1000 }) {
+    return new Link(this.clock, { roundTripMs, megabits }, (connection) => this.#lifecycle.front.service.accept(connection))
   }
 
   async start() {
@@ -58,7 +66,7 @@ export class VirtualStore {
     while (!service.readiness.ready || machine.clusterVersion < machine.maxClusterVersion) await this.sleep(100)
   }
 
-  /** Returns a client that has its connection and its session. @param {{ maxInFlight?: number }} options */
+  /** Returns a client that has its connection and its session. @param {{ maxInFlight?: number, dialer?: Link }} options */
   async connect(options = {}) {
     const ports = { clock: this.clock, random: this.#random.fork(), crc32, dialer: this.#link }
     const store = this.#build.client.Client.open({ endpoints: [ENDPOINT], ...ports, ...options })
@@ -93,13 +101,14 @@ export class VirtualStore {
     this.clock.setTimer(afterMs + forMs, () => this.#link.restore())
   }
 
-  #member() {
+  /** @param {Member} member */
+  #member({ diskBytes, clusterVersion }) {
     const { raft, internal, kv, service } = this.#build
     const ports = { clock: this.clock, random: this.#random.fork(), crc32 }
     const identity = { clusterId: 7, memberId: raft.asMemberId(1) }
-    const fileSystem = new raft.MemoryFileSystem()
+    const fileSystem = new raft.MemoryFileSystem({ capacityBytes: diskBytes ?? Infinity })
     fileSystem.beforeSync = () => this.sleep(this.#syncMs)
-    const machine = new kv.KvStateMachine({ clock: this.clock, crc32 })
+    const machine = new kv.KvStateMachine({ clock: this.clock, crc32, ...(clusterVersion && { maxClusterVersion: clusterVersion }) })
     const { maxClusterVersion } = machine
     return new internal.Lifecycle({
       ...ports,
@@ -110,6 +119,7 @@ export class VirtualStore {
       network: null,
       logger: { info: ignore, warn: ignore, error: ignore },
       fileSystem,
+      freeBytes: diskBytes === undefined ? undefined : () => fileSystem.freeBytes,
       directory: '/data',
       storage: { segmentBytes: SEGMENT_BYTES },
       reopens: false,
