@@ -70,6 +70,15 @@ test('errors name a suspended host', async (context) => {
   assert.equal((await store.get('a'))?.text(), 'one')
 })
 
+test('removes the socket of a process that has ended without closing', async (context) => {
+  const machine = new Machine(context)
+  await machine.open()
+  const list = () => readdirSync(join(machine.dataDir, 'balsa-sockets')).join()
+  const before = list()
+  await (await machine.start()).kill()
+  await until(() => list() === before, { what: 'the removal' })
+})
+
 test('takes over from a thread that is terminated', async (context) => {
   const machine = new Machine(context)
   const code = `

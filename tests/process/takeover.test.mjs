@@ -81,7 +81,7 @@ class Fleet {
   }
 }
 
-/** A counter's values fix the order of its calls. That order must not contradict real time. @param {Event[]} events @param {number} total */
+/** A counter's values fix the order of its calls, which must agree with real time. @param {Event[]} events @param {number} total */
 function checkHistory(events, total) {
   const values = events.filter(({ type }) => type === 'increment').map(({ value }) => value)
   assert.equal(new Set(values).size, values.length, 'two increments returned the same value')

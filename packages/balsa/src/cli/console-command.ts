@@ -7,7 +7,7 @@ const EXAMPLE = { does: 'with the secret in BALSA_SECRET', line: 'balsactl conso
 export function addConsole(program: Command, io: Io, choose: Choose, withCommon: WithCommon): void {
   withCommon(program.command('console'), [EXAMPLE])
     .description(
-      "Open the web console with the cluster's secret. It is served on 127.0.0.1 until Ctrl-C, and only at the URL that this command prints.",
+      "Open the web console with the cluster's secret, or for a data directory. It is served on 127.0.0.1 until Ctrl-C, and only at the URL that this command prints.",
     )
     .option('--port <number>', 'port on 127.0.0.1 (default: a free one)')
     .action(choose('console', async (flags) => (await import('./commands/console.js')).serveConsole(flags, io)))

@@ -6,7 +6,7 @@ import type { MemberLink } from './member-link.js'
 /** Clients need an endpoint that has the form of an address. Nothing is ever sent to this one. */
 export const NOMINAL_ENDPOINT = '127.0.0.1:1'
 
-/** Lets the clients of a client port reach a shared store's member. They write at once, so a stream holds that back during the handshake. */
+/** Lets the clients of a client port reach a shared store's member. They write at once, so a stream buffers that during the handshake. */
 export const clientConnect =
   (link: MemberLink): Connect =>
   (_target, onReady) => {

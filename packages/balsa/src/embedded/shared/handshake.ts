@@ -8,7 +8,7 @@
  *     manage    the call's      the connection closes
  *     client                    the protocols of a client port
  *
- * Each line has a `proof` that its sender knows the entry's name. A Windows pipe does not have the directory's permissions, and another user
+ * Each line has a `proof` that its sender knows the entry's name. A Windows pipe lacks the directory's permissions, and another user
  * can take its name once the member is dead. Releases must be able to share a store, so fields may only be added.
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'

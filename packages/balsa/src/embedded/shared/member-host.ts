@@ -17,12 +17,13 @@ import { startMember } from '../start-member.js'
 import type { StoreSettings } from '../store-options.js'
 import { noChecksum, toPlain } from '../thread-protocol.js'
 import { drawMemberName, type Greeting, type Hello, MEMBER_PREFIX, receiveHello, reply } from './handshake.js'
-import { isAnyAlive, isOpen, type Opener } from './openings.js'
+import { isAnyAlive, isOpen, type Opener, pruneOpeners } from './openings.js'
 import { describeOptions } from './option-differences.js'
 import { VersionHold } from './version-hold.js'
 
 const HELLO_TIMEOUT_MS = 10_000
 const POLL_MS = 10
+const PRUNE_AFTER_MS = 1000
 
 interface Running {
   readonly member: Member
@@ -53,6 +54,7 @@ class MemberHost {
   #stopListening: (() => Promise<void>) | null = null
   #adopt: ((socket: Socket) => Promise<void>) | undefined
   #running: Running | null = null
+  #pruneTimer: NodeJS.Timeout | undefined
   #closing: Promise<void> | null = null
 
   constructor(sockets: SocketsDirectory, settings: StoreSettings, opener: Opener) {
@@ -76,6 +78,7 @@ class MemberHost {
       this.#running = { member, locks }
       // Free the lock after a fatal error too, without waiting for the application's thread.
       member.stopped.then(() => this.#close()).catch(() => undefined)
+      this.#pruneSoon()
       await locks.sweep()
       return { member, socketName: this.#name, close: () => this.#close() }
     } catch (error) {
@@ -88,6 +91,14 @@ class MemberHost {
   async #hasRival(): Promise<boolean> {
     const others = this.#sockets.list(MEMBER_PREFIX).filter(({ name }) => name !== this.#name)
     return isAnyAlive(this.#sockets, others)
+  }
+
+  /** A script that exits without closing its store leaves an entry at each run. */
+  #pruneSoon(): void {
+    this.#pruneTimer ??= setTimeout(() => {
+      this.#pruneTimer = undefined
+      if (this.#closing === null) pruneOpeners(this.#sockets).catch(() => undefined)
+    }, PRUNE_AFTER_MS).unref()
   }
 
   #close(): Promise<void> {
@@ -126,6 +137,7 @@ class MemberHost {
     switch (hello.purpose) {
       case 'attach': {
         if (this.#opener.role === 'tool' && hello.role !== 'tool') return this.#close()
+        socket.once('close', () => this.#pruneSoon())
         await locks.sweep()
         const clusterVersion = Math.max(member.service.versions.clusterVersion, this.#versions.allowed)
         return respond({ clusterVersion, options: describeOptions(this.#settings) } satisfies Greeting)

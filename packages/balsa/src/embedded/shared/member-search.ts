@@ -85,6 +85,7 @@ export class MemberSearch {
         if (cause instanceof BalsaError) throw cause
         if (!SHORTAGES.has(codeOf(cause))) throw new BalsaError('IO_ERROR', `cannot reach the shared store: ${messageOf(cause)}`, { cause })
       }
+      this.#checkTime()
       await sleep(POLL_MS)
     }
   }
@@ -129,8 +130,8 @@ export class MemberSearch {
         const waitedMs = performance.now() - startMs
         const isOver = awaited.length === 0 && (dials.hasLostOne || (turnMs === Infinity && waitedMs >= TURN_MS))
         if (!isOver && holder === undefined && waitedMs >= turnMs + (awaited.length === 0 ? 0 : PATIENCE_MS)) return 'own turn'
-        this.#checkTime()
         if (isOver) return null
+        this.#checkTime()
         await sleep(POLL_MS)
         this.#check()
       }

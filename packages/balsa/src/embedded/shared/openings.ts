@@ -31,6 +31,11 @@ export async function firstAlive(sockets: SocketsDirectory, entries: readonly So
   return entries.length
 }
 
+/** Deletes the entries of dead openings. */
+export async function pruneOpeners(sockets: SocketsDirectory): Promise<void> {
+  for (const entry of listOpeners(sockets)) await sockets.isAlive(entry)
+}
+
 export const isAnyAlive = async (sockets: SocketsDirectory, entries: readonly SocketEntry[]): Promise<boolean> =>
   (await firstAlive(sockets, entries)) < entries.length
 
