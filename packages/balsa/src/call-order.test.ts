@@ -17,6 +17,22 @@ const dataDir = await temporaryDirectory()
 afterAll(() => Promise.all([cluster.close(), rm(dataDir, { recursive: true })]))
 
 describe.each([
+  ['testStore', (options: object) => testStore(options)],
+  ['openStore', (options: object) => openStore({ ...options, dataDir })],
+  ['connect', (options: object) => connect({ ...options, endpoints: cluster.endpoints })],
+])('a put passes one that waits for a busy key on %s', (_name, open: (options: object) => Promise<Store>) => {
+  it.each([
+    [{}, true],
+    [{ strictOrder: true }, false],
+  ])('with %j: %s', async (options, passes) => {
+    const store = await open({ ...options, deadlineMs })
+    const updates = Array.from({ length: 8 }, () => store.update('busy', (entry) => `${entry?.version}`))
+    const [first, second] = await Promise.all([store.put('busy', ''), store.put('other', ''), ...updates]).finally(() => store.close())
+    expect(second.revision < first.revision).toBe(passes)
+  })
+})
+
+describe.each([
   ['testStore', () => testStore({ deadlineMs })],
   ['openStore', () => openStore({ dataDir, deadlineMs })],
   ['connect', () => connect({ endpoints: cluster.endpoints, deadlineMs })],

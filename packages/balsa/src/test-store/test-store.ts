@@ -9,7 +9,7 @@ import { RunningHandlers } from './running-handlers.js'
 import { SkippingClock } from './skipping-clock.js'
 
 /** Options of {@link testStore}. */
-export interface TestStoreOptions extends Pick<OpenStoreOptions, 'deadlineMs' | 'maxTxnOperations'> {
+export interface TestStoreOptions extends Pick<OpenStoreOptions, 'deadlineMs' | 'maxTxnOperations' | 'strictOrder'> {
   /** The initial date and time for schedules and delayed jobs. It moves only with `advance`. Default: the current time. */
   readonly now?: Date | number
 }
@@ -49,7 +49,7 @@ export function testStore(options: TestStoreOptions = {}): Promise<TestStore> {
 }
 
 async function openTestStore(options: TestStoreOptions): Promise<TestStore> {
-  checkOptions('testStore', options, { deadlineMs: 'number', maxTxnOperations: 'number', now: 'any' })
+  checkOptions('testStore', options, { deadlineMs: 'number', maxTxnOperations: 'number', strictOrder: 'boolean', now: 'any' })
   const { now = Date.now() } = options
   const startMs = typeof now === 'number' ? now : typeof now?.getTime === 'function' ? now.getTime() : Number.NaN
   if (!(startMs >= 0 && startMs < Infinity)) throw new BalsaError('INVALID', 'testStore: now must be a valid Date, or a Unix time in ms')

@@ -18,8 +18,6 @@ export interface MultiStepEnvironment {
   readonly backend?: Partial<StoreBackend>
 }
 
-export type ConvenienceEnvironment = MultiStepEnvironment
-
 type BudgetEnvironment = Pick<MultiStepEnvironment, 'clock' | 'random' | 'defaultDeadlineMs' | 'backend'>
 
 const FIRST_BACKOFF_MS = 4
