@@ -21,7 +21,7 @@ export async function survivesInterruptedCancel(caller, worker) {
       async ({ data, signal }) => {
         events.push(data)
         if (data === 'retrying') throw new Error('later')
-        if (data === 'running') await once(signal, 'abort').then(() => events.push(signal.reason.code))
+        if (data === 'running') await once(signal, 'abort').then(() => events.push(/** @type {{ code: string }} */ (signal.reason).code))
       },
       { onError: () => {} },
     )

@@ -122,6 +122,7 @@ export { openStore, type MemberOrClientOptions, type OpenStoreOptions } from './
 export type { Commands } from './replicate/program.js'
 export type { CommandCalls, ReplicatedStatus } from './replicate/instance.js'
 export { replicate, type Replicated, type ReplicateOptions } from './replicate/replicate.js'
-export { type ReplicatedTestCluster, type ReplicatedTestOptions, testCluster } from './replicate/test-cluster.js'
+export { diskMachineConformance, type DiskMachineFixture } from './disk-testing/conformance.js'
+export { type DiskTestOptions, type ReplicatedTestCluster, type ReplicatedTestOptions, testCluster } from './replicate/test-cluster.js'
 export { cloneState } from './replicate/values.js'
 export { TestCluster, type TestClusterOptions } from '@balsa/sim'

@@ -139,7 +139,7 @@ it.each(['returns', 'commits', 'fails', 'dies'])('a worker whose job %s may be k
   for (const kind of KINDS) {
     for (let [requests, isKilled] = [1, true]; isKilled; requests++) {
       const [scene, doomed] = [new Scene(site), site.start()]
-      await site.done(scene.queue.add('due', { ...kind, onceMs: kind.once === undefined ? undefined : 0 }))
+      await site.done(scene.queue.add('due', kind.once === undefined ? kind : { ...kind, onceMs: 0 }))
       await site.done(scene.queue.add('due', { group: 'g' }))
       interruptAfter(doomed, requests, () => doomed.kill())
       const queue = doomed.store.queue<State>(scene.queue.name, { attempts: ending === 'dies' ? 1 : 2, backoffMs: 1000 })

@@ -69,3 +69,11 @@ describe('testCluster with commands', () => {
     expect(outside).toBe(1)
   })
 })
+
+it('a new member runs the release of the last deploy', async () => {
+  const first = await testCluster({ initial: { n: 0 }, commands: { add: (state) => (state.n += 1) } })
+  await first.commands.add()
+  const cluster = await first.deploy({ initial: { n: 0 }, commands: { add: (state) => (state.n += 10) } })
+  for (const member of cluster.members) await cluster.wipe(member)
+  expect([cluster.members, await cluster.commands.add()]).toEqual([[4, 5, 6], 11])
+})

@@ -1,11 +1,13 @@
 import { bindOptions, guardMethods, outsideContext } from '@balsa/host/internal'
-import type { CallOptions } from '@balsa/raft'
+import { BalsaError, type CallOptions, type DiskStateMachine } from '@balsa/raft'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
+import { MACHINE_HOST } from '@balsa/sim/internal'
+import { MemberFiles } from '../disk-testing/member-files.js'
 import type { Deadline } from './aliases.js'
 import type { CommandCalls, ReplicatedStatus } from './instance.js'
 import type { Commands, Definition } from './program.js'
 import { openReplicated } from './test-members.js'
-import { isObject } from './values.js'
+import { isObject, valueCodec } from './values.js'
 
 type AtMember = CallOptions & Deadline & { readonly member?: number }
 type AnyCluster = TestCluster<unknown, unknown, unknown>
@@ -13,13 +15,36 @@ type AnyCluster = TestCluster<unknown, unknown, unknown>
 /** Options of `testCluster` for the `initial` and `commands` of `replicate`. */
 export interface ReplicatedTestOptions<State, Defined>
   extends Definition<State, Defined>,
-    Omit<TestClusterOptions<unknown, unknown, unknown>, 'machine' | 'fingerprint' | 'opened'> {
+    Omit<TestClusterOptions<unknown, unknown, unknown>, 'machine' | 'fingerprint' | 'opened' | 'exactlyOnce'> {
   /** An earlier release of the program. The cluster starts with it, and then deploys this one. */
   readonly from?: Omit<Definition<never, Commands<never>>, 'initial'> & {
     readonly initial: object
     /** A state that this release has produced, such as a copy from production. It replaces the state before the deploy. */
     readonly state?: object
   }
+}
+
+/** Options of `testCluster` for a state machine with real files. */
+export interface DiskTestOptions<Result, Query, Answer>
+  extends Omit<TestClusterOptions<Result, Query, Answer>, 'machine' | 'fingerprint' | 'exactlyOnce'> {
+  /** Opens the state each time a member starts. The directory is empty or holds what a crash has left, and must hold all of its files. */
+  readonly open: (
+    directory: string,
+    member: number,
+  ) => DiskStateMachine<Result, Query, Answer> | Promise<DiskStateMachine<Result, Query, Answer>>
+  /** Returns equal strings for equal states, without their indexes. With it, a member's state is checked after each command and start. */
+  readonly fingerprint?: (machine: DiskStateMachine<Result, Query, Answer>) => string
+}
+
+type MachineOptions = TestClusterOptions<unknown, unknown, unknown>
+
+function openMachines(options: MachineOptions | DiskTestOptions<unknown, unknown, unknown>): Promise<AnyCluster> {
+  if (!isObject(options) || !('open' in options))
+    return TestCluster.open(options?.exactlyOnce === true ? { ...options, exactlyOnce: valueCodec() } : options)
+  if ('machine' in options) throw new BalsaError('INVALID', 'testCluster: pass either machine or open')
+  const { open, ...rest } = options
+  const hosted: object = { ...rest, [MACHINE_HOST]: new MemberFiles(open) }
+  return TestCluster.open(hosted as MachineOptions)
 }
 
 /** A test cluster for the `initial` and `commands` of `replicate`. Calls go to the leader unless they name a member. */
@@ -58,6 +83,13 @@ export function testCluster<State extends object, Defined extends Commands<State
   options: ReplicatedTestOptions<State, Defined>,
 ): Promise<ReplicatedTestCluster<State, Defined>>
 /**
+ * Starts a simulated cluster for a `DiskStateMachine` in temporary directories. Virtual time waits for its I/O. End the test with `close`.
+ * @throws INVALID for invalid options. Later calls throw, naming the seed, when members diverge.
+ */
+export function testCluster<Result, Query, Answer>(
+  options: DiskTestOptions<Result, Query, Answer>,
+): Promise<TestCluster<Result, Query, Answer>>
+/**
  * Starts a simulated cluster, with virtual time, network and disks, for a `StateMachine`.
  * @example
  * const cluster = await testCluster({ seed: 7, machine: () => new Counter() })
@@ -68,10 +100,10 @@ export function testCluster<Result, Query, Answer>(
   options: TestClusterOptions<Result, Query, Answer>,
 ): Promise<TestCluster<Result, Query, Answer>>
 export function testCluster(
-  options: ReplicatedTestOptions<object, Commands<object>> | TestClusterOptions<unknown, unknown, unknown>,
+  options: ReplicatedTestOptions<object, Commands<object>> | MachineOptions | DiskTestOptions<unknown, unknown, unknown>,
 ): Promise<unknown> {
   const bound = bindOptions(options) as typeof options
   return outsideContext(async () =>
-    guardMethods(await (isObject(bound) && 'commands' in bound ? openReplicated(bound) : TestCluster.open(bound))),
+    guardMethods(await (isObject(bound) && 'commands' in bound ? openReplicated(bound) : openMachines(bound))),
   )
 }

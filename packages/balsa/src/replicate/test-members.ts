@@ -42,6 +42,8 @@ class TestMembers {
   readonly #assemblies = new Map<number, Assembly>()
   readonly #deployed = new Map<number, Program>()
   readonly #first: Program
+  /** The release of the last deploy, which new members run. */
+  #latest: Program | undefined
   readonly #maxBytes: number | undefined
   readonly #saved: object | undefined
   #violation: string | undefined
@@ -58,6 +60,7 @@ class TestMembers {
 
   readonly hooks: Pick<AnyOptions, 'machine' | 'fingerprint' | 'opened'> = {
     machine: (member) => {
+      this.#deployed.set(member, this.#programOf(member))
       const assembly = assemble(this.#programOf(member), { ...HOST, onMistake: ({ message }) => (this.#violation ??= message) })
       this.#assemblies.set(member, assembly)
       return assembly.newMachine()
@@ -127,13 +130,14 @@ class TestMembers {
       cluster.crash(id)
       throw restart.error
     }
+    this.#latest = program
     const unfit = members.flatMap((id) => this.instances.get(id)?.migrator.unfit ?? [])
     if (unfit[0] !== undefined)
       throw new BalsaError('INVALID', `deploy: ${[...new Set(unfit.map(describeUnfit))].join('; ')}`, { hint: migrationFor(unfit[0]) })
   }
 
   #programOf(member: number): Program {
-    return this.#deployed.get(member) ?? this.#first
+    return this.#deployed.get(member) ?? this.#latest ?? this.#first
   }
 
   #read(release: Release): Program {
@@ -155,6 +159,7 @@ export async function openReplicated(
   options: Release & Partial<AnyOptions> & { readonly from?: Release & { readonly state?: object } },
 ): Promise<object> {
   const { initial, commands, migrations, version, refuseWhenOutdated, maxClusterVersion, from, ...rest } = options
+  if ('exactlyOnce' in rest) throw new BalsaError('INVALID', 'testCluster: exactlyOnce is for a machine; commands always take effect once')
   if ('machine' in rest) throw new BalsaError('INVALID', 'testCluster: pass either machine, or initial and commands')
   const release = { initial, commands, migrations, version, refuseWhenOutdated, maxClusterVersion }
   const { state: saved, ...first } = { state: undefined, ...(from ?? release) }

@@ -40,3 +40,4 @@ export { type CallLimits, hasTimedOut, HeldCall, PendingCall } from '../replica/
 export { WriteWindow } from '../replica/write-window.js'
 export { DEFAULT_MAX_PENDING_PROPOSALS } from '../replica/options.js'
 export { ProposalLine } from '../replica/proposal-line.js'
+export { type AnyMachineFixture, Bench as MachineBench, chunksOf, MACHINE_CASES, streamOf } from '../testing/conformance/state-machine.js'

@@ -55,7 +55,7 @@ export class ManagedJobs {
     }
   }
 
-  /** Removes the blockers that are left, and retries the dead letters. It repeats no call that has taken effect, which could hide a fault. */
+  /** Removes the remaining blockers, and retries dead letters. It repeats no call that has taken effect, which could hide a fault. */
   async drain(store: Store): Promise<void> {
     const world = this.#world
     const queue = store.queue<Fate>(QUEUE)

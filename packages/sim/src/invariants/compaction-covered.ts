@@ -14,11 +14,13 @@ export class CompactionCovered implements Observer {
 
   snapshotBegun(life: Life, index: number, fingerprint: string | null): void {
     const { member } = life
-    if (fingerprint === null && member.tables.appliedIndex < index)
+    // The simulator sees the store's tables on its disk. A user's machine has only its word.
+    const durableIndex = life.backend === null ? life.flushedIndex : member.tables.appliedIndex
+    if (fingerprint === null && durableIndex < index)
       violate(
         member.world,
         this.name,
-        `a snapshot of member ${member.id} refers to its state at ${index}, which is durable only up to ${member.tables.appliedIndex}`,
+        `a snapshot of member ${member.id} refers to its state at ${index}, which is durable only up to ${durableIndex}`,
       )
     const cuts = this.#cuts.get(life)
     if (cuts === undefined) this.#cuts.set(life, [index])

@@ -4,24 +4,25 @@ import {
   checkOptions,
   type Clock,
   type CoreOptions,
+  type MembershipChange,
   messageOf,
   type OptionKinds,
   type ProposeOptions,
   type Random,
   type ReplicaLimits,
+  type ReplicaOptions,
   type ReplicaStatus,
   type SnapshotPolicy,
   type StateMachine,
 } from '@balsa/raft'
-import { KvStateMachine, Upkeep } from '@balsa/kv'
 import { invariantsOf } from '../invariants/index.js'
 import { type NetworkConditions } from '../network/sim-network.js'
 import { converged, describeMembers } from '../swarm/convergence.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { Trace } from '../world/trace.js'
-import { World } from '../world/world.js'
-import { SameAnswers } from './same-answers.js'
+import { memberOf, World } from '../world/world.js'
 import { SharedTime } from './shared-time.js'
+import { TestMachines } from './test-machines.js'
 
 /** Options of `testCluster` for a `StateMachine`. */
 export interface TestClusterOptions<Result, Query, Answer> {
@@ -35,6 +36,8 @@ export interface TestClusterOptions<Result, Query, Answer> {
   readonly fingerprint?: (machine: StateMachine<Result, Query, Answer>) => string
   /** Called each time a member has started, with its virtual clock and seeded randomness. Use it to start code that uses the replica. */
   readonly opened?: (replica: SimReplica, ports: { readonly clock: Clock; readonly random: Random }) => void
+  /** As in `Replica.open`: `propose` works at any member, retries across leader changes, and applies each command at most once. */
+  readonly exactlyOnce?: ReplicaOptions<Result, Query, Answer>['exactlyOnce']
   /** Timeouts and sizes of the consensus protocol. */
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
   /** When members take a snapshot, and how much of the log they keep. */
@@ -53,6 +56,7 @@ const OPTIONS: OptionKinds<TestClusterOptions<unknown, unknown, unknown>> = {
   machine: 'any',
   fingerprint: 'any',
   opened: 'any',
+  exactlyOnce: 'any',
   core: 'object',
   snapshots: 'object',
   limits: 'object',
@@ -63,20 +67,17 @@ const OPTIONS: OptionKinds<TestClusterOptions<unknown, unknown, unknown>> = {
 const DEFAULT_LIMIT_MS = 60_000
 /** Extra time for a running member to report a call's timeout itself, because its error is more precise. */
 const LATE_ANSWER_MS = 100
+const JOIN_POLL_MS = 100
 const CLUSTER_ID = 1
 const SURVEY_EVERY_MS = 1000
 const RUN_PROMISES_EVERY_MS = 10
+
+const closed = (): BalsaError => new BalsaError('STOPPED', 'the test cluster is closed')
 
 const traces = new WeakMap<object, Trace>()
 
 /** Returns a test cluster's whole trace. It is not a method, so that it stays out of the public API. */
 export const traceOf = (cluster: TestCluster<unknown, unknown, unknown>): Trace => traces.get(cluster) as Trace
-
-/** Throws unless the fingerprint is a string, because a function that forgets its `return` would make all states look equal. */
-function requireText(fingerprint: unknown): string {
-  if (typeof fingerprint === 'string') return fingerprint
-  throw new BalsaError('INVALID', `testCluster: fingerprint must return a string, not ${typeof fingerprint}`)
-}
 
 /**
  * Runs production replicas with your state machine, on virtual time and a simulated network and disks. At every step it checks the Raft
@@ -87,8 +88,12 @@ export class TestCluster<Result, Query, Answer> {
   readonly seed: number
   readonly #world: World
   readonly #time: SharedTime
+  readonly #machines: TestMachines
+  readonly #wiped = new Set<number>()
+  #isClosed = false
 
-  private constructor(world: World, seed: number) {
+  private constructor(world: World, seed: number, machines: TestMachines) {
+    this.#machines = machines
     this.#world = world
     this.#time = new SharedTime(world)
     this.seed = seed
@@ -100,9 +105,8 @@ export class TestCluster<Result, Query, Answer> {
     options: TestClusterOptions<Result, Query, Answer>,
   ): Promise<TestCluster<Result, Query, Answer>> {
     checkOptions('testCluster', options, OPTIONS)
-    const { size = 3, seed = 1, machine, fingerprint } = options
-    if (typeof machine !== 'function')
-      throw new BalsaError('INVALID', 'testCluster: machine is a function that makes a state machine: machine: () => new Counter()')
+    const { size = 3, seed = 1 } = options
+    const machines = new TestMachines(options as TestClusterOptions<unknown, unknown, unknown>)
     if (!(Number.isInteger(size) && size >= 1 && size <= 7))
       throw new BalsaError('INVALID', `a test cluster has 1 to 7 members, not ${size}`)
     const bounds = { maxPendingProposals: Infinity, maxPendingReads: Infinity, maxUncommittedBytes: Infinity, maxCommandBytes: Infinity }
@@ -119,25 +123,19 @@ export class TestCluster<Result, Query, Answer> {
       crashStyle: { lost: 0.4, prefix: 0.2, subset: 0.2, torn: 0.2 },
       killShare: 0.3,
       clock: (_member, random) => ({ offsetMs: random.int(1_000_000), rate: 1, turnMs: 0 }),
-      service: (life) => {
-        const own = machine(life.member.id)
-        return {
-          machine: own,
-          fingerprint: fingerprint === undefined ? null : () => requireText(fingerprint(own)),
-          opened: (replica) => {
-            options.opened?.(replica, { clock: life.clock, random: life.member.random.fork() })
-            // Run the store's maintenance, so that leases expire even without writes.
-            if (own instanceof KvStateMachine) Upkeep.begin(life.clock, own, replica)
-          },
-        }
-      },
-      observers: [...invariantsOf(bounds).all, new SameAnswers()],
+      ...machines.worldOptions,
+      observers: [...invariantsOf(bounds).all, ...machines.observers],
     })
-    const cluster = new TestCluster<Result, Query, Answer>(world, seed)
+    const cluster = new TestCluster<Result, Query, Answer>(world, seed, machines)
     for (const member of world.members) member.start()
     cluster.#survey()
     cluster.#runPromises()
-    await cluster.leader()
+    try {
+      await cluster.leader()
+    } catch (error) {
+      await Promise.allSettled([cluster.close()])
+      throw error
+    }
     return cluster
   }
 
@@ -157,9 +155,9 @@ export class TestCluster<Result, Query, Answer> {
     })
   }
 
-  /** Ids of all members. */
+  /** Ids of all members, except those that were wiped. */
   get members(): readonly number[] {
-    return this.#world.members.map(({ id }) => id)
+    return this.#world.members.map(({ id }) => id).filter((id) => !this.#wiped.has(id))
   }
 
   /** Virtual ms since the start. */
@@ -234,7 +232,56 @@ export class TestCluster<Result, Query, Answer> {
 
   /** Starts a member that is down, from what its disk holds. */
   restart(member: number): void {
-    this.#world.member(member).start()
+    this.#usable(member).start()
+  }
+
+  /** Adds a member with an empty disk, and advances time until it votes. Resolves to its id. Rejects with DEADLINE without a quorum. */
+  add(): Promise<number> {
+    return this.#join((id) => ({ type: 'add', member: memberOf(id), promote: true, witness: false }))
+  }
+
+  /**
+   * Destroys a member with its disk, and advances time until an empty one has replaced it. Resolves to the new member's id, because ids
+   * are never reused. Rejects with INVALID if the others are no majority.
+   */
+  async wipe(member: number): Promise<number> {
+    const lost = this.#usable(member)
+    if (this.members.length < 3) throw new BalsaError('INVALID', 'wipe needs at least three members, so that the others are a majority')
+    this.crash(member)
+    lost.out = true
+    this.#wiped.add(member)
+    return await this.#join((id) => ({ type: 'replace', id: lost.id, member: memberOf(id) }))
+  }
+
+  async #join(changeFor: (id: number) => MembershipChange): Promise<number> {
+    await this.leader()
+    const joiner = this.#world.join(false)
+    const { id } = joiner
+    joiner.start()
+    let cause: unknown
+    // Ask again until a leader lists it, because an election or another change may be in the way.
+    for (const endMs = this.nowMs + DEFAULT_LIMIT_MS; this.nowMs < endMs; await this.advance(JOIN_POLL_MS)) {
+      const { members, voters, votersOutgoing } = this.status(await this.leader()).configuration
+      if (voters.includes(id) && votersOutgoing.length === 0 && joiner.running) return id
+      if (members.some((listed) => listed.id === id)) continue
+      await this.call({}, 'OUTCOME_UNKNOWN', (replica, call) => replica.changeMembership([changeFor(id)], call)).catch(
+        (error: unknown) => (cause = error),
+      )
+    }
+    throw this.#error(`member ${id} has not become a voter${cause === undefined ? '' : ` (${messageOf(cause)})`}`)
+  }
+
+  /** Stops all members, closes state on disk and removes its temporary directories. A cluster with state in memory needs no closing. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const member of this.#world.members) this.#world.crash(member, 'close', 'kill')
+    await this.#machines.close()
+  }
+
+  #usable(member: number): SimMember {
+    if (this.#isClosed) throw closed()
+    if (this.#wiped.has(member)) throw new BalsaError('INVALID', `member ${member} was wiped: use the id that wipe has returned`)
+    return this.#world.member(member)
   }
 
   /** Freezes a member while its clock advances. Pending timers and messages are handled when it resumes. */
@@ -311,10 +358,11 @@ export class TestCluster<Result, Query, Answer> {
     await this.#guarded(() => this.#time.run(this.#world.nowMs + waitMs, () => settled || life?.alive !== true))
     if (settled) return watched
     const what = life?.alive === true ? 'has not answered in time' : 'has crashed before it answered'
-    throw new BalsaError(unanswered, `member ${member} ${what}: ${describeMembers(this.#world)}\n${this.#advice()}`)
+    throw new BalsaError(unanswered, `member ${member} ${what}: ${this.#describe()}\n${this.#advice()}`)
   }
 
   async #guarded(run: () => Promise<void>): Promise<void> {
+    if (this.#isClosed) throw closed()
     this.#world.scheduler.unsettled = true
     try {
       await run()
@@ -325,7 +373,14 @@ export class TestCluster<Result, Query, Answer> {
   }
 
   #error(message: string): BalsaError {
-    return new BalsaError('DEADLINE', `${message}: ${describeMembers(this.#world)}\n${this.#advice()}`)
+    return new BalsaError('DEADLINE', `${message}: ${this.#describe()}\n${this.#advice()}`)
+  }
+
+  #describe(): string {
+    const pending = this.#world.members.flatMap(({ id, life }) => [...(life?.pendingCalls ?? [])].map((call) => `${call} of member ${id}`))
+    const members = describeMembers(this.#world)
+    if (pending.length === 0) return members
+    return `still pending: ${pending.join(', ')}. Virtual time waits for real I/O only in a DiskStateMachine that is passed as open. ${members}`
   }
 
   #advice(): string {

@@ -1,4 +1,5 @@
-import type { AppliedCommand, DurableState, IncomingState, LogIndex, SharedState, StateMachine, StateTransfer } from '@balsa/raft'
+import type { AppliedCommand, DiskState, DurableState, IncomingState, LogIndex, SharedState, StateTransfer } from '@balsa/raft'
+import { type AnyStateMachine, isDiskStateMachine } from '@balsa/raft/internal'
 import type { Life } from './sim-member.js'
 
 interface Moment {
@@ -11,27 +12,49 @@ interface Moment {
 export type Fingerprint = () => string
 
 /** Wraps a state machine to notify the world's observers. It applies commands one at a time, so that observers see every state. */
-export class ObservedMachine implements StateMachine {
-  readonly #inner: StateMachine
+export class ObservedMachine {
+  readonly #inner: AnyStateMachine
   /** For each pending `share` call, which exports the state for a peer: the states that the call may return. */
   readonly #sharing = new Set<Moment[]>()
   readonly #life: Life
   readonly #fingerprint: Fingerprint | null
-  readonly durable: DurableState | null
+  /** Of the same form as the inner machine's. */
+  readonly durable: DurableState | DiskState | null
   /** The indexes of states that were completely received from a peer, but not yet stored by a `reference` call. */
   readonly #received = new Set<number>()
 
-  constructor(inner: StateMachine, life: Life, fingerprint: Fingerprint | null) {
+  constructor(inner: AnyStateMachine, life: Life, fingerprint: Fingerprint | null) {
     this.#inner = inner
     this.#life = life
     this.#fingerprint = fingerprint
-    this.durable = inner.durable === undefined || inner.durable === null ? null : this.#observed(inner.durable)
+    life.flushedIndex = inner.durable?.appliedIndex ?? 0
+    if (isDiskStateMachine(inner)) this.durable = this.#observedDisk(inner.durable)
+    else this.durable = inner.durable === undefined || inner.durable === null ? null : this.#observed(inner.durable)
     if (inner.wantsSnapshot !== undefined) this.wantsSnapshot = () => inner.wantsSnapshot?.() ?? false
     if (inner.isWatched !== undefined) this.isWatched = () => inner.isWatched?.() ?? false
   }
 
   wantsSnapshot?: () => boolean
   isWatched?: () => boolean
+
+  /** Records the call while it is pending, so that a timeout can name it. Returns the same promise, which keeps the order of callbacks. */
+  #pending<Value>(method: string, call: Promise<Value>, onSuccess?: () => void): Promise<Value> {
+    const { pendingCalls } = this.#life
+    const end = (): boolean => pendingCalls.delete(method)
+    pendingCalls.add(method)
+    Promise.resolve(call).then(onSuccess).then(end, end)
+    return call
+  }
+
+  #observedDisk(durable: DiskState): DiskState {
+    const life = this.#life
+    const flush = (): Promise<unknown> => {
+      // The replica may write a reference next. Its index is unknown here, and may be below the state's.
+      if (life.alive) for (const notify of life.member.world.observers.snapshotBegun) notify(life, 0, null)
+      return this.#pending('flush', Promise.resolve(durable.flush()))
+    }
+    return { appliedIndex: durable.appliedIndex, flush }
+  }
 
   #observed(durable: DurableState): DurableState {
     return {
@@ -46,7 +69,8 @@ export class ObservedMachine implements StateMachine {
         return durable.needsWholeSnapshots === true
       },
       logDurable: (index) => durable.logDurable(index),
-      flush: (index) => durable.flush(index),
+      flush: (index) =>
+        this.#pending('flush', durable.flush(index), () => (this.#life.flushedIndex = Math.max(index, this.#life.flushedIndex))),
       reference: (index) => {
         const life = this.#life
         // A state received from a peer is stored by its first `reference` call. Every other call takes a local snapshot, so report it.
@@ -99,7 +123,7 @@ export class ObservedMachine implements StateMachine {
       const command = batch[at]
       if (command === undefined) break
       const answer = this.#inner.apply([command])
-      if (answer instanceof Promise) return this.#applyRest(batch, at, answer, results)
+      if (answer instanceof Promise) return this.#pending('apply', this.#applyRest(batch, at, answer, results))
       this.#applied(command, answer, results)
     }
     return results
@@ -147,8 +171,8 @@ export class ObservedMachine implements StateMachine {
     return this.#inner.snapshot()
   }
 
-  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#inner.restore(chunks)
+  async restore(chunks: AsyncIterable<Uint8Array>, index: LogIndex): Promise<void> {
+    await this.#pending('restore', this.#inner.restore(chunks, index))
     const life = this.#life
     if (!life.alive) return
     const { world } = life.member

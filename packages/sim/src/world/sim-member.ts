@@ -41,7 +41,7 @@ export interface Service {
   readonly kind?: StateKind
   /** Identifies the state machine's state. If null, only the members' results are compared. */
   readonly fingerprint: Fingerprint | null
-  readonly replicaOptions?: Pick<ReplicaOptions<unknown, unknown, unknown>, 'maxClusterVersion' | 'firstCommand'>
+  readonly replicaOptions?: Pick<ReplicaOptions<unknown, unknown, unknown>, 'maxClusterVersion' | 'firstCommand' | 'exactlyOnce'>
   /** Called once the replica is running and can serve clients. */
   opened?(replica: AnyReplica): void
   /** Called when a graceful stop begins. */
@@ -68,6 +68,10 @@ export class Life implements EventOwner {
   /** Changes the membership from any member, even a follower. Null during startup. */
   changeMembership: AnyReplica['changeMembership'] | null = null
   appliedIndex = 0
+  /** The index up to which the state machine has reported its own files as durable. */
+  flushedIndex = 0
+  /** The state machine's methods whose promises are pending. */
+  readonly pendingCalls = new Set<string>()
   /** The disk incarnations that this member has recorded for its peers. Null during startup. */
   peerIncarnations: IncarnationTable | null = null
   /** The disk space monitor. Null during startup. */
@@ -84,7 +88,7 @@ export class Life implements EventOwner {
     this.port = new DiskPort(member.world.scheduler, this, member.disk, member.diskHooks)
     const { options } = member.world
     this.maxClusterVersion = options.maxClusterVersionOf?.(member.id)
-    this.service = options.durableState === true ? null : options.service(this)
+    this.service = options.durableState === true || options.openService !== undefined ? null : options.service(this)
   }
 
   hold(event: ScheduledEvent): void {

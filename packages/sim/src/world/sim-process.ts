@@ -14,6 +14,7 @@ import {
   type TransportHandlers,
 } from '@balsa/raft'
 import {
+  type AnyStateMachine,
   type BootstrapOptions,
   type ClusterView,
   changesAtLeader,
@@ -266,11 +267,12 @@ export class SimProcess {
     life.backend = await tables.open(life, context.fileSystem)
     context.onClose(() => life.backend?.close())
     void life.backend?.failed.then(context.fail)
+    if (world.options.openService !== undefined) life.service = await world.options.openService(life)
     life.service ??= world.options.service(life)
     const { service } = life
     life.space = context.space
     const { replica, storage } = await context.startReplica<unknown, unknown, unknown>({
-      stateMachine: new ObservedMachine(service.machine, life, service.fingerprint),
+      stateMachine: new ObservedMachine(service.machine, life, service.fingerprint) as AnyStateMachine,
       ...service.replicaOptions,
       core,
       snapshots,

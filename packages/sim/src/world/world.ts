@@ -40,6 +40,8 @@ export interface WorldOptions {
   readonly killShare: number
   readonly clock: (member: number, random: SeededRandom) => ClockShape
   readonly service: (life: Life) => Service
+  /** Replaces `service`, if the state machine opens asynchronously. */
+  readonly openService?: (life: Life) => Promise<Service>
   /** If true, each member runs the storage engine on its disk. */
   readonly durableState?: boolean
   readonly maxClusterVersionOf?: (member: number) => number

@@ -291,7 +291,7 @@ export class QueueManager {
   }
 
   /**
-   * Catches up with what has changed beside a removal: notifies a worker that has claimed the token since, drops the token of a line that is
+   * Catches up with changes beside a removal: notifies a worker that has claimed the token since, drops the token of a line that is
    * empty now, and corrects its priority. Workers get by without it, so it never rejects. `record` is null if the job was gone before.
    */
   protected async tidy({ id, record }: { readonly id: string; readonly record: JobRecord | null }): Promise<void> {
