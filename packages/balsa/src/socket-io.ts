@@ -7,6 +7,7 @@ import { emitterOn } from './adapters/socket-io/emitter.js'
 import { SocketInstance, type Timings } from './adapters/socket-io/instance.js'
 import { checkNamespace } from './adapters/socket-io/local-adapter.js'
 import { Outbox } from './adapters/socket-io/outbox.js'
+import { incarnationOf } from './adapters/socket-io/predecessors.js'
 import { adaptersOf } from './adapters/socket-io/server-adapters.js'
 import type { SocketAdapter, SocketEmitter } from './adapters/socket-io/types.js'
 
@@ -66,7 +67,8 @@ export function createAdapter(
   // Socket.IO calls this with `new`, which an arrow function does not allow.
   return function (namespace) {
     checkNamespace(namespace)
-    const adapterFor = servers.get(namespace.server) ?? adaptersOf(namespace.server, new SocketInstance(keys, beforeClose, timings))
+    const adapterFor =
+      servers.get(namespace.server) ?? adaptersOf(namespace.server, new SocketInstance(keys, beforeClose, timings, incarnationOf(store)))
     servers.set(namespace.server, adapterFor)
     return adapterFor(namespace)
   }

@@ -11,7 +11,7 @@ import type { BeforeClose } from '../before-close.js'
 import type { AdapterStore } from '../promised-store.js'
 import { AcceptedWork } from './accepted-work.js'
 import { type Respond, runCommand } from './commands.js'
-import { type Heartbeats, type LinkListener, ServerLink } from './link.js'
+import { type Heartbeats, type LinkListener, type ServerIdentity, ServerLink } from './link.js'
 import { LossWarning } from './loss-warning.js'
 import {
   ANONYMOUS,
@@ -47,6 +47,7 @@ export interface EncodedRequest extends EncodedMessage {
 
 export class SocketInstance {
   readonly uid = randomBytes(8).toString('hex')
+  readonly #identity: ServerIdentity
   readonly #store: AdapterStore
   readonly #beforeClose: BeforeClose
   readonly #timings: Timings
@@ -63,7 +64,8 @@ export class SocketInstance {
   #commandsPublished = 0
   #isStoreClosing = false
 
-  constructor(store: AdapterStore, beforeClose: BeforeClose, timings: Timings) {
+  constructor(store: AdapterStore, beforeClose: BeforeClose, timings: Timings, incarnation: ServerIdentity['incarnation']) {
+    this.#identity = { uid: this.uid, incarnation }
     this.#store = store
     this.#beforeClose = beforeClose
     this.#timings = timings
@@ -164,7 +166,7 @@ export class SocketInstance {
       },
       onError: (error) => this.#report(error, []),
     }
-    this.#link = outsideContext(() => new ServerLink(this.#store, this.uid, this.#timings, listener))
+    this.#link = outsideContext(() => new ServerLink(this.#store, this.#identity, this.#timings, listener))
     this.#beforeClose.add(this.#leaveWithStore)
   }
 

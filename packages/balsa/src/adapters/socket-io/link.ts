@@ -5,10 +5,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Watch, WatchEvent } from '@balsa/kv'
-import { CHANNEL_PREFIX } from '@balsa/kv/internal'
+import { CHANNEL_PREFIX, type Incarnation } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import type { AdapterStore } from '../promised-store.js'
 import { ANONYMOUS, COMMANDS, INSTANCES, RESPONSES } from './messages.js'
+import { registrationOf, removePredecessors } from './predecessors.js'
 import { Registration } from './registration.js'
 import { isRosterKey, Roster } from './roster.js'
 
@@ -17,6 +18,11 @@ const RETRY_MS = 1000
 export interface Heartbeats {
   readonly heartbeatInterval: number
   readonly heartbeatTimeout: number
+}
+
+export interface ServerIdentity {
+  readonly uid: string
+  readonly incarnation: Promise<Incarnation | undefined>
 }
 
 /** Messages arrive as JSON. */
@@ -34,6 +40,7 @@ export interface LinkListener {
 export class ServerLink {
   readonly #store: AdapterStore
   readonly #uid: string
+  readonly #incarnation: ServerIdentity['incarnation']
   readonly #heartbeats: Heartbeats
   readonly #listener: LinkListener
   readonly #closing = new AbortController()
@@ -41,9 +48,10 @@ export class ServerLink {
   #roster = new Roster()
   #joining: Promise<unknown> | null = null
 
-  constructor(store: AdapterStore, uid: string, heartbeats: Heartbeats, listener: LinkListener) {
+  constructor(store: AdapterStore, { uid, incarnation }: ServerIdentity, heartbeats: Heartbeats, listener: LinkListener) {
     this.#store = store
     this.#uid = uid
+    this.#incarnation = incarnation
     this.#heartbeats = heartbeats
     this.#listener = listener
     void this.#run()
@@ -79,7 +87,8 @@ export class ServerLink {
 
   /** Joins, and receives until the watch ends. Then gives up the key, so that no server awaits a response to a request that it missed. */
   async #attempt(): Promise<never> {
-    const registration = new Registration(this.#store, INSTANCES + this.#uid, this.#heartbeats.heartbeatTimeout)
+    const value = this.#incarnation.then(registrationOf)
+    const registration = new Registration(this.#store, INSTANCES + this.#uid, value, this.#heartbeats.heartbeatTimeout)
     const joining = this.#join(registration)
     this.#registration = registration
     this.#joining = joining
@@ -99,6 +108,8 @@ export class ServerLink {
   async #join(registration: Registration): Promise<Watch<WatchEvent>> {
     const events = await this.#store.startWatch({ prefix: '' }, { signal: this.#closing.signal })
     try {
+      const incarnation = await this.#incarnation
+      if (incarnation !== undefined) await removePredecessors(this.#store, incarnation)
       // The watch repeats the changes that precede this read, which leads to the same roster.
       this.#roster = await Roster.read(this.#store)
       await registration.renew()

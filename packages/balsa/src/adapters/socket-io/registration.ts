@@ -9,15 +9,17 @@ import type { AdapterStore } from '../promised-store.js'
 export class Registration {
   readonly #store: AdapterStore
   readonly #key: string
+  readonly #value: Promise<string>
   readonly #ttlMs: number
   #lease: bigint | null = null
   #renewing: Promise<void> | null = null
   #hasKey = false
   #hasEnded = false
 
-  constructor(store: AdapterStore, key: string, ttlMs: number) {
+  constructor(store: AdapterStore, key: string, value: Promise<string>, ttlMs: number) {
     this.#store = store
     this.#key = key
+    this.#value = value
     this.#ttlMs = toTtlMs(ttlMs)
   }
 
@@ -44,6 +46,7 @@ export class Registration {
   }
 
   async #renew(): Promise<void> {
+    const value = await this.#value
     if (this.#hasEnded) return
     if (this.#lease === null || !(await this.#keepAlive(this.#lease))) {
       this.#hasKey = false
@@ -51,7 +54,7 @@ export class Registration {
     }
     if (this.#hasEnded) return this.end()
     if (this.#hasKey) return
-    await this.#store.put(this.#key, 'true', { lease: this.#lease })
+    await this.#store.put(this.#key, value, { lease: this.#lease })
     this.#hasKey = true
   }
 
