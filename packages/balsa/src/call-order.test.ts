@@ -27,7 +27,8 @@ describe.each([
   ])('with %j: %s', async (options, passes) => {
     const store = await open({ ...options, deadlineMs })
     const updates = Array.from({ length: 8 }, () => store.update('busy', (entry) => `${entry?.version}`))
-    const [first, second] = await Promise.all([store.put('busy', ''), store.put('other', ''), ...updates]).finally(() => store.close())
+    const [first, second] = await Promise.all([store.put('busy', ''), store.put('other', ''), ...updates])
+    await store.close()
     expect(second.revision < first.revision).toBe(passes)
   })
 })

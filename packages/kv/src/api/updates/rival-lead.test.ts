@@ -1,3 +1,5 @@
+import process from 'node:process'
+import { type BalsaError, SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { rivalStores } from '../../store/rival-stores.test-support.js'
 
@@ -44,4 +46,40 @@ it("a function runs only on stored values if the rival's changes differ from its
   const addMany = ({ n } = { n: 0 }) => ({ n: n + 1000 })
   await clock.settled(Promise.all([json.update('k', (value) => (seen.push(value?.n ?? 0), addMany(value))), json.update('k', addMany)]))
   expect(Math.max(...seen)).toBe(RIVAL_CALLS)
+})
+
+it('updates that have lost to a rival fail with the error of a later read', async () => {
+  const { store, rival, clock, hidden } = await rivalStores()
+  clock.setTimer(15, () => void rival.put('k', ''))
+  clock.setTimer(25, () => hidden.add('"k"'))
+  const updates = [1, 2, 3].map(() => store.update('k', () => ''))
+  expect(await clock.settled(Promise.allSettled(updates))).toMatchObject(updates.map(() => ({ reason: { code: 'INVALID' } })))
+})
+
+const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [1, 2]
+it.each(seeds)('each success counts once and in order, among deadlines, outages and functions that wait (BALSA_SEED=%i)', async (seed) => {
+  const { store, rival, clock, sleep, outage, read } = await rivalStores()
+  const random = new SeededRandom(seed)
+  const calls: Promise<unknown>[] = []
+  const counts: number[] = []
+  let unknown = 0
+  const failed = ({ code }: BalsaError): void => {
+    expect(['DEADLINE', 'OUTCOME_UNKNOWN']).toContain(code)
+    unknown += Number(code === 'OUTCOME_UNKNOWN')
+  }
+  for (let at = 0; at < RIVAL_CALLS; at++) {
+    const [waits, deadlineMs] = [random.bool(0.05), random.bool(0.2) ? 1 + random.int(150) : 10_000]
+    const update = store.json<number>().update('k', (n = 0) => (waits ? sleep(3).then(() => n + 1) : n + 1), { deadlineMs })
+    calls.push(
+      rival.increment('k'),
+      update.then((count) => (counts[at] = Number(count)), failed),
+    )
+    if (random.bool(0.01)) outage.untilMs = clock.now() + 50
+    await clock.advanceAsync(GAP_MS + random.int(2))
+  }
+  await clock.settled(Promise.all(calls))
+  const succeeded = counts.filter(() => true)
+  expect(succeeded).toEqual([...new Set(succeeded)].sort((a, b) => a - b))
+  const unexplained = Number(await read()) - RIVAL_CALLS - succeeded.length
+  expect([unexplained >= 0, unexplained <= unknown]).toEqual([true, true])
 })

@@ -97,7 +97,7 @@ export class Round implements RoundControl {
   }
 
   get #followsRivals(): boolean {
-    if (!this.#limits.lead.hasRival || !this.#environment.commands.order.checksDependencies()) return false
+    if (this.#isOver || !this.#limits.lead.hasRival || !this.#environment.commands.order.checksDependencies()) return false
     const { update } = this.#first
     return this.#steps[0]?.writes.length === 0 && update.names.join('').length + this.#keys.bytesOf([update]) <= MAX_FOUND_BYTES
   }
