@@ -22,6 +22,14 @@ for (const open of [() => connect({ endpoints }), () => openStore({ dataDir })])
   await again.close()
 }
 
+const shared = { dataDir, shared: true, deadlineMs: 60_000 }
+const [host, guest] = [await openStore(shared), await openStore(shared)]
+assert.equal(await guest.increment('shared'), 1)
+await guest.backup(`${dataDir}.snapshot`)
+await host.close()
+assert.equal(await guest.increment('shared'), 2)
+await guest.close()
+
 const members = { a: `127.0.0.1:${await pickPort()}`, b: `127.0.0.1:${await pickPort()}` }
 const pem = (/** @type {string} */ name) => readFileSync(new URL(`../../packages/host/src/testdata/tls/${name}`, import.meta.url), 'utf8')
 
