@@ -42,6 +42,7 @@ export default {
         'tests/compat/containers/buyers.mjs',
         'tests/compat/redis/application.mjs',
         'tests/compat/redis/socket-worker.mjs',
+        'tests/process/sqlite/{digest,machine-checks}.mjs',
         'tests/release/record-fixtures.mjs',
         'tests/release/workloads/measure.mjs',
         'bench/load/app-calls.mjs',

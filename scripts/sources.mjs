@@ -3,9 +3,16 @@
 import { existsSync } from 'node:fs'
 import { root } from './processes.mjs'
 
-export const sources = ['packages', 'tests', 'scripts', 'bench', 'examples/fastify', 'examples/order-book', 'examples/cluster.mjs'].filter(
-  (folder) => existsSync(root + folder),
-)
+export const sources = [
+  'packages',
+  'tests',
+  'scripts',
+  'bench',
+  'examples/fastify',
+  'examples/order-book',
+  'examples/sqlite',
+  'examples/cluster.mjs',
+].filter((folder) => existsSync(root + folder))
 
 export const configuration = [
   'vitest.config.ts',
