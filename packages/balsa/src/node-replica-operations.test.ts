@@ -141,7 +141,7 @@ describe('state on disk', () => {
     [() => Object.assign(new Counter(), { durable: { appliedIndex: 0 } }), /has no flush/],
     [() => Object.assign(new Counter(), { durable: { appliedIndex: '7' } }), /not 7 of type string/],
   ])('is refused if it is incomplete or opened too early: %#', async (stateMachine, message) => {
-    await expect(open('a', { stateMachine } as Options)).rejects.toMatchObject({ code: 'CONFIG', message: expect.stringMatching(message) })
+    await expect(open('a', { stateMachine } as object)).rejects.toMatchObject({ code: 'CONFIG', message: expect.stringMatching(message) })
   })
 
   it('warns if an instance with a DurableState may wait for its directory', async () => {

@@ -27,8 +27,8 @@ interface TimeLimit {
 export interface NodeReplica<Result = unknown, Query = unknown, Answer = unknown> extends Replica<Result, Query, Answer>, OperatingCalls {
   /**
    * Writes the state machine's snapshot to a file for `balsactl snapshot restore`, while the member keeps serving. It holds every write
-   * that was acknowledged before the call. With `stale` it holds what this member has applied, and needs no majority. The time limit, 10 s by
-   * default, covers only the wait before the copy.
+   * that was acknowledged before the call. With `stale` it holds what this member has applied, and needs no majority. The time limit,
+   * 10 s by default, covers only the wait before the copy.
    * @throws DEADLINE without a majority, TOO_STALE, UNAVAILABLE if the file or the snapshot fails, INVALID, STOPPED.
    */
   backup(path: string, options?: TimeLimit & { readonly stale?: boolean }): Promise<BackupInfo>
