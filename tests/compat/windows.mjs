@@ -65,9 +65,7 @@ async function threeInstances(wine, app) {
 
 /** @param {Wine} wine @param {string} app */
 async function counter(wine, app) {
-  const place = `const [dataDir, id, members] = ['./data/counter', 'a', { a: '127.0.0.1:${await pickPort()}' }]\n`
-  const end = "console.log('n is', await counter.read((state) => state.n))\nawait counter.close()\n"
-  writeFileSync(join(app, 'counter.mts'), place + codeOf('README.md', 'ts') + end)
+  writeFileSync(join(app, 'counter.mts'), codeOf('README.md', 'ts'))
   for (const n of [2, 4]) includes(await wine.node(['--experimental-strip-types', 'counter.mts'], app).succeeds(), `n is ${n}`)
 }
 

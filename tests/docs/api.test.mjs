@@ -117,10 +117,9 @@ test('runs the example of etcd-client.md', async (t) => {
 
 test('runs the replicate examples of replicate.md and the README', async (t) => {
   const { place } = await library(t)
-  for (const code of [codeOf('README.md', 'ts'), codeOf('docs/replicate.md', 'ts')]) {
-    const { n } = await evaluate(`${code}export const { n } = await counter.read((state) => state)\nawait counter.close()`, place())
-    assert.equal(n, 2)
-  }
+  const end = 'export const { n } = await counter.read((state) => state)\nawait counter.close()'
+  assert.equal((await evaluate(codeOf('docs/replicate.md', 'ts') + end, place())).n, 2)
+  assert.deepEqual((await evaluate(codeOf('README.md', 'ts').replace("'./data/counter'", 'dataDir'), place())).logged, ['n is', 2])
 })
 
 /** Creates the variables and servers that an example assumes. @param {string} code @param {Awaited<ReturnType<typeof library>>} given */

@@ -1,23 +1,24 @@
 // @ts-check
-/** Runs the application on the README's first screen. */
+/** Runs the README's application and server. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { root } from '../../scripts/processes.mjs'
 import { codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
+import { openTerminal } from './terminal.mjs'
 
 test("the README's application keeps a session, counts requests and runs a job", async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-readme-'))
-  const { app } = await evaluate(`import express from 'express'\nexport const app = express()`)
   /** @type {(data: unknown) => void} */
   let send = () => undefined
   const sent = new Promise((resolve) => (send = resolve))
   const login = `app.post('/login', (request, response) => response.json((request.session.user = 'ann')))`
-  const code = `${codeOf('README.md', 'mjs').replace("'./data'", 'dataDir')}${login}\nexport { store }`
-  const { store } = await evaluate(code, { app, dataDir, send, secret: 'of the cookies' })
+  const code = codeOf('README.md', 'mjs').replace("'./data/web'", 'dataDir').replace('app.listen(3000)', login)
+  const { app, store } = await evaluate(`${code}export { app, store }`, { dataDir, console: { log: send } })
   const server = app.listen(0, '127.0.0.1')
   t.after(async () => {
     server.close().closeAllConnections()
@@ -30,4 +31,10 @@ test("the README's application keeps a session, counts requests and runs a job",
 
   const invited = await post('/invite', (await post('/login')).headers.get('set-cookie')?.split(';')[0])
   assert.deepEqual([invited.status, invited.headers.get('x-ratelimit-remaining'), await sent], [200, '98', { from: 'ann' }])
+})
+
+test("the README's server stores a key", async (t) => {
+  const { run } = await openTerminal(t, root)
+  await run('export ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:2379 ETCD_LISTEN_PEER_URLS=http://127.0.0.1:2380')
+  assert.match(await run(codeOf('README.md#in-etcds-place', 'sh')), /revision|OK/)
 })
