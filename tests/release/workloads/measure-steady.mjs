@@ -1,5 +1,5 @@
 // @ts-check
-/** Runs steady loads on one build, and prints each call's outcome as JSON. Arguments: the build's checkout, a seed, and the loads' names. */
+/** Runs steady loads on one build, and prints the outcomes as JSON. Arguments: the build's checkout, a seed, and the loads' names. */
 import { SeededRandom } from '@balsa/raft'
 import { STEADY_LOADS } from './steady-loads.mjs'
 import { loadBuild, VirtualStore } from './virtual-store.mjs'

@@ -7,7 +7,7 @@ import { changesKey } from './round-keys.js'
 import type { RoundStep } from './round-plan.js'
 import type { Update } from './update-attempt.js'
 
-/** The plain writes that the next write of a round must not overtake. One that only compares a key counts once an update changes that key. */
+/** The plain writes that a round's next write must not overtake. One that only compares a key counts once an update changes it. */
 export class PrecedingWrites {
   readonly #unsent: UnsentWrites
   readonly #keepsOrder: boolean
