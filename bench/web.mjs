@@ -12,9 +12,9 @@
  *                  chat is a Socket.IO broadcast, until the six sockets of its room have it
  *   --sides LIST   any of balsa (its defaults), blocks (Balsa with blocks of 10 hits, and a mirror of the cache), durable (Valkey with
  *                  two replicas, an fsync for each write, and WAITAOF) and default (Valkey);
- *                  on request also shared (three instances on one directory), shared-alone (one such instance) and single (one
- *                  instance on an unshared single node); Balsa's sides are compared with the later ones
- *   --beside DIR   add another built checkout, from 0.6.0 on, with its defaults; if single is listed, it runs that side instead
+ *                  on request also shared (three instances on one directory), and one instance: shared-alone, single (an unshared
+ *                  single node) or durable-alone (Valkey with an fsync for each write); Balsa's sides are compared with the later ones
+ *   --beside DIR   add another built checkout, from 0.6.0 on, with its defaults; as a single node if single is listed
  *   --rounds N     turns for each load and side (5)
  *   --seconds N    the length of a turn (2)
  *   --warm-up N    calls of warm-up for each side, for pages and for broadcasts; other work gets a fifth (20000)
@@ -42,7 +42,8 @@ import { visitorsOf } from './load/web-visitors.mjs'
 
 const LOADS = 'page:96,page@300,visit:96,flood:96,besieged@50,chat:96,chat@300'
 const SIDES = 'balsa,blocks,durable,default'
-const ALL_SIDES = `${SIDES},shared,shared-alone,single`
+const ALL_SIDES = `${SIDES},shared,shared-alone,single,durable-alone`
+const ON_VALKEY = ['durable', 'default', 'durable-alone']
 const FRAMEWORKS = ['express@5.3.0', 'express-session@1.19.0', 'express-rate-limit@8.7.6', 'socket.io@4.8.4']
 const REDIS_PACKAGES = ['redis@6.4.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1', '@socket.io/redis-adapter@8.3.0']
 const IDS = ['a', 'b', 'c']
@@ -69,8 +70,8 @@ const [warmUpCalls, users] = [wholeNumber('warm-up', flags['warm-up']), wholeNum
 const loads = flags.only.split(',').map(parseLoad)
 const names = [...new Set(flags.sides.split(','))]
 if (!names.every((name) => ALL_SIDES.split(',').includes(name))) refuse(`--sides takes some of ${ALL_SIDES}`)
-if (names.includes('durable') || names.includes('default')) printValkeyVersion()
-if (flags.beside !== undefined && !names.includes('single')) names.push('beside')
+if (names.some((name) => ON_VALKEY.includes(name))) printValkeyVersion()
+if (flags.beside !== undefined) names.push('beside')
 
 /** @param {string} name @returns {Load} */
 function parseLoad(name) {
@@ -102,20 +103,21 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruptio
 
 /** Starts a side's servers, and returns the backend of each instance. @param {string} name @returns {Promise<WebApp['backend'][]>} */
 async function deploy(name) {
-  if (name === 'durable' || name === 'default') {
+  if (ON_VALKEY.includes(name)) {
     const isDurable = name === 'durable'
-    const valkey = await startValkey(directory, isDurable)
+    const valkey = await startValkey(directory, name !== 'default', isDurable ? 2 : 0)
     closers.push(() => valkey.close())
-    return IDS.map(() => ({ kind: 'valkey', endpoint: valkey.endpoint, isDurable }))
+    return IDS.slice(name === 'durable-alone' ? -1 : 0).map(() => ({ kind: 'valkey', endpoint: valkey.endpoint, isDurable }))
   }
   const dataDir = join(directory, name)
-  if (name === 'single') return [{ kind: 'balsa', from: resolve(flags.beside ?? root), options: { dataDir } }]
+  const from = name === 'beside' ? resolve(flags.beside ?? '') : root
+  if (name === 'single' || (name === 'beside' && names.includes('single'))) return [{ kind: 'balsa', from, options: { dataDir } }]
   if (name === 'shared' || name === 'shared-alone')
     return IDS.slice(name === 'shared' ? 0 : -1).map(() => ({ kind: 'balsa', from: root, options: { dataDir, shared: true } }))
   const members = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
   return IDS.map((id) => ({
     kind: 'balsa',
-    from: name === 'beside' ? resolve(flags.beside ?? '') : root,
+    from,
     options: { dataDir: join(directory, `${name}-${id}`), id, members, openTimeoutMs: START_MS },
     ...(name === 'blocks' && { blockSize: BLOCK_SIZE, hasMirror: true }),
   }))
@@ -211,7 +213,7 @@ function print({ name, pace }, turns) {
     console.log(`| ${[side, ...figures.map((figure) => format(median(own.map((each) => each[figure]))))].join(' | ')} |`)
   const [figure, label] = 'callers' in pace ? /** @type {const} */ (['rate', 'calls/s']) : /** @type {const} */ (['p50', 'p50'])
   for (const [at, [side, own]] of [...turns].entries()) {
-    if (side === 'durable' || side === 'default') continue
+    if (ON_VALKEY.includes(side)) continue
     for (const [other, theirs] of [...turns].slice(at + 1)) {
       const ratios = own.map((each, round) => each[figure] / (theirs[round]?.[figure] ?? Number.NaN))
       console.log(`${label}, ${side} / ${other}: ${withRange(ratios)}`)
