@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
-import { readdir, rm } from 'node:fs/promises'
+import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { ManagedStore } from '../embedded/managed-store.js'
 import { temporaryDirectory } from '../local-cluster.test-support.js'
@@ -56,4 +57,13 @@ it('creates no store', async () => {
 it('suggests the option if the store is open without it', async () => {
   await open({})
   expect(await balsactl('get', 'a')).toMatchObject({ code: 1, err: expect.stringMatching(/LOCKED.*shared: true/s) })
+})
+
+it('changes nothing in the directory of a member with a peer port', async () => {
+  await (await open({ id: 'default', members: { default: `127.0.0.1:${(await freePorts(1))[0]}` }, worker: false })).close()
+  const timeOf = async (name: string) => [name, (await stat(join(dataDir, name))).mtimeMs]
+  const files = async () => Promise.all((await readdir(dataDir, { recursive: true })).map(timeOf))
+  const before = await files()
+  expect(await balsactl('get', 'a')).toMatchObject({ code: 1, err: expect.stringContaining('not last opened as a single node') })
+  expect(await files()).toEqual(before)
 })

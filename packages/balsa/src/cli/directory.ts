@@ -1,7 +1,7 @@
 /** Reaches a single node through its data directory: it joins a shared store, or runs a stopped one until an application opens it. */
-import { readdir } from 'node:fs/promises'
-import { tablesPath } from '@balsa/host/internal'
+import { nodePorts } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
+import { isSingleNodeDirectory } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server'
 import { FileLedger } from '../embedded/lock-ledger.js'
 import { clientConnect, NOMINAL_ENDPOINT } from '../embedded/shared/client-connect.js'
@@ -11,7 +11,7 @@ import type { Io } from './io.js'
 import type { DirectoryAccess } from './options.js'
 import { requireMember } from './stopped-member.js'
 
-/** The application's retention is unknown here, so keep all history. */
+/** The application's retention is unknown here, so keep all history. Setting a retention also lifts the limit on its size. */
 const NO_COMPACTION = { autoCompaction: { mode: 'revision', retention: Number.MAX_SAFE_INTEGER } } as const
 
 export async function withDirectory<Result>(
@@ -21,7 +21,7 @@ export async function withDirectory<Result>(
   work: (access: DirectoryAccess) => Promise<Result>,
 ): Promise<Result> {
   await requireMember(dataDir)
-  await refuseConversion(dataDir)
+  await requireSingleNode(dataDir)
   const warn = (message: string): void => io.err(`balsactl: ${escapeControl(message)}\n`)
   const context = { signal: new AbortController().signal, logger: undefined, warn }
   const link = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs, ...NO_COMPACTION }), context, 'tool', false)
@@ -36,10 +36,10 @@ export async function withDirectory<Result>(
   }
 }
 
-async function refuseConversion(dataDir: string): Promise<void> {
-  const names = await readdir(tablesPath(dataDir)).catch((): string[] => [])
-  if (names.includes('MANIFEST') || !names.some((name) => name.endsWith('.mdb'))) return
-  throw new BalsaError('DATA_DIRECTORY', `${dataDir} has the data file of release 0.1.0 or 0.2.0, which opening it would convert`, {
-    hint: 'Upgrade the application first, or give its store a clientAddress and pass that as --endpoints.',
+/** Also refuses the directories of releases 0.1.0 and 0.2.0, which an opening would convert: they do not record their last use. */
+async function requireSingleNode(dataDir: string): Promise<void> {
+  if (await isSingleNodeDirectory(nodePorts(dataDir))) return
+  throw new BalsaError('DATA_DIRECTORY', `${dataDir} was not last opened as a single node of openStore`, {
+    hint: "For balsad or a cluster, pass a running member's address. Open a restored or very old directory once with openStore.",
   })
 }
