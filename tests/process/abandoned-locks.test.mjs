@@ -46,6 +46,11 @@ for (const shared of [false, true]) {
     assert.deepEqual(await shortRun(), [1100, 1, 2])
     backdate(machine, 1.5 * HOUR_MS)
     assert.deepEqual(await shortRun(), [0, 1, 2])
+    const heir = await machine.open({ shared })
+    await heir.keepLeaseAlive((await heir.election('longer').leader())?.lease ?? 0n)
+    const isRecent = (/** @type {string} */ path) => statSync(path).mtimeMs > Date.now() - HOUR_MS
+    await until(() => ledgersOf(machine).some(isRecent), { what: "the record of another process's renewal" })
+    await heir.close()
     backdate(machine, 2 * HOUR_MS - 1000)
     const store = await machine.open({ shared })
     await until(() => ledgersOf(machine).length === 0, { what: 'the end of the leadership' })

@@ -2,7 +2,8 @@
  * Ends the locks and leaderships of a single node's dead processes. Lease time stands still while the store is closed, and each opening
  * grants a grace period, so a script whose runs are shorter than the TTL would never see such a lock expire.
  */
-import { rm, stat } from 'node:fs/promises'
+import { rm, stat, utimes } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import { isLockLease } from '@balsa/kv/internal'
 import type { Member } from '@balsa/server'
 import { type LedgerFile, listLedgers, TOUCH_INTERVAL_MS } from './lock-ledger.js'
@@ -13,52 +14,75 @@ const CONCURRENT_LEASES = 256
 const LONGEST_TIMER_MS = 3_600_000
 
 export class AbandonedLocks {
-  readonly #member: Member
+  readonly #dataDir: string
+  /** The leases whose renewals are not in their ledgers yet. */
+  readonly #renewed = new Set<bigint>()
   readonly #isOpen: (token: string) => Promise<boolean>
   #timer: NodeJS.Timeout | undefined
-  #sweeping = Promise.resolve()
-  #hasStopped = false
+  #work = Promise.resolve()
+  /** Null until the member has started, and once it has stopped. */
+  #member: Member | null = null
 
   /** `isOpen` tells whether the opening with this token may still be running. */
-  constructor(member: Member, isOpen: (token: string) => Promise<boolean>) {
-    this.#member = member
+  constructor(dataDir: string, isOpen: (token: string) => Promise<boolean>) {
+    this.#dataDir = resolve(dataDir)
     this.#isOpen = isOpen
+  }
+
+  start(member: Member): Promise<void> {
+    this.#member = member
     void member.stopped.then(() => {
-      this.#hasStopped = true
+      this.#member = null
       clearTimeout(this.#timer)
     })
+    return this.sweep()
+  }
+
+  /** The member records renewals, because any process or client may go on renewing a dead process's lease by its id. */
+  readonly onRenewal = (lease: bigint): void => {
+    if (!isLockLease(lease)) return
+    if (this.#renewed.size === 0) this.#work = this.#work.then(() => this.#recordRenewals()).catch(() => undefined)
+    this.#renewed.add(lease)
+  }
+
+  async #recordRenewals(): Promise<void> {
+    const [leases, now] = [[...this.#renewed], new Date()]
+    this.#renewed.clear()
+    for (const { path, first, end } of await listLedgers(this.#dataDir))
+      if (leases.some((lease) => lease >= first && lease < end)) await utimes(path, now, now)
   }
 
   /** Ends the locks that are due, and sets a timer for the others. After an error they are left to expire, or to the next sweep. */
   sweep(): Promise<void> {
     const untilMs = performance.now() + SWEEP_MS
-    this.#sweeping = this.#sweeping.then(() => this.#sweep(untilMs)).catch(() => undefined)
-    return this.#sweeping
+    this.#work = this.#work.then(() => this.#sweep(untilMs)).catch(() => undefined)
+    return this.#work
   }
 
   async #sweep(untilMs: number): Promise<void> {
+    if (this.#member === null) return
+    const { store } = this.#member
     let nextMs = Infinity
-    for (const ledger of await listLedgers(this.#member.dataDir)) {
+    for (const ledger of await listLedgers(this.#dataDir)) {
       if (await this.#isOpen(ledger.token)) continue
-      const dueMs = await this.#endDue(ledger, untilMs)
+      const dueMs = await this.#endDue(store, ledger, untilMs)
       if (dueMs === Infinity) await rm(ledger.path, { force: true })
       nextMs = Math.min(nextMs, dueMs)
     }
     clearTimeout(this.#timer)
-    if (nextMs === Infinity || this.#hasStopped) return
+    if (nextMs === Infinity || this.#member === null) return
     this.#timer = setTimeout(() => void this.sweep(), Math.min(LONGEST_TIMER_MS, Math.max(1, nextMs - Date.now()))).unref()
   }
 
   /** Returns the wall time at which the next of the ledger's leases is due, or Infinity if none is left. */
-  async #endDue(ledger: LedgerFile, untilMs: number): Promise<number> {
-    const { store } = this.#member
+  async #endDue(store: Member['store'], ledger: LedgerFile, untilMs: number): Promise<number> {
     const read = { consistency: 'linearizable', patient: true, untilMs } as const
     const renewedMs = (await stat(ledger.path)).mtimeMs + TOUCH_INTERVAL_MS
     let nextMs = Infinity
     const endIfDue = async (lease: bigint): Promise<void> => {
       const { answer } = await store.readWithAge({ type: 'lease', lease, withKeys: false, keysFrom: '' }, read)
       if (answer.lease === null) return
-      const dueMs = renewedMs + answer.lease.ttlMs
+      const dueMs = (this.#renewed.has(lease) ? Date.now() : renewedMs) + answer.lease.ttlMs
       if (dueMs > Date.now()) nextMs = Math.min(nextMs, dueMs)
       else await store.execute({ type: 'leaseRevoke', stamp: null, lease }, { untilMs })
     }

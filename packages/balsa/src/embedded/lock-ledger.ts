@@ -3,8 +3,8 @@
  *
  *     lock-FIRST-END-TOKEN.leases
  *
- * The opening with that token numbers its lock leases from FIRST up to END, in hexadecimal. The file's modification time is that of its
- * last request or renewal. A failure to write the file is ignored, and the locks then expire like a client's.
+ * The opening with that token numbers its lock leases from FIRST up to END, in hexadecimal. The file's modification time is that of the
+ * last grant or renewal of one. A failure to write the file is ignored, and the locks then expire like a client's.
  */
 import { renameSync, writeFileSync } from 'node:fs'
 import { readdir, utimes } from 'node:fs/promises'
@@ -13,7 +13,7 @@ import { NodeRandom } from '@balsa/host'
 import { drawLockLease, isLockLease, type LockLedger } from '@balsa/kv/internal'
 import { syncName } from '../restore/sync-name.js'
 
-/** The file's time may be this much older than the last renewal. */
+/** The file's time may be this much older than the last grant. */
 export const TOUCH_INTERVAL_MS = 100
 const FIRST_COUNT = 1024n
 const NAME = /^lock-([\da-f]+)-([\da-f]+)-(\w+)\.leases$/
@@ -58,11 +58,11 @@ export class FileLedger implements LockLedger {
       this.#end += this.#end - this.#first + FIRST_COUNT
       this.#record()
     }
-    this.renewing()
+    this.#touch()
     return this.#next++
   }
 
-  renewing(): void {
+  #touch(): void {
     const now = new Date()
     if (Math.abs(now.getTime() - this.#touchedMs) < TOUCH_INTERVAL_MS) return
     this.#touchedMs = now.getTime()

@@ -11,11 +11,12 @@ import type { StoreSettings } from './store-options.js'
 
 /** Starts an unshared single node on this thread. */
 export async function openSingleNode(settings: StoreSettings, context: OpenContext): Promise<MemberHandle> {
-  const member = await startMember(settings, context)
   const token = drawIncarnationToken(new NodeRandom())
   // An opening of the shared store may be waiting for the directory, if this process got the lock during a takeover.
   const isOpen = async (other: string): Promise<boolean> => other === token || isOpenIn(member.dataDir, other)
-  await new AbandonedLocks(member, isOpen).sweep()
+  const locks = new AbandonedLocks(settings.dataDir, isOpen)
+  const member = await startMember(settings, context, { onRenewal: locks.onRenewal })
+  await locks.start(member)
   return {
     incarnation: new Incarnation(token, '', isOpen),
     lockLedger: new FileLedger(member.dataDir, token),

@@ -29,10 +29,8 @@ export function drawLockLease(random: Random): bigint {
 
 export const isLockLease = (id: bigint): boolean => id >> 44n === LOCK_LEASE_MARK
 
-/** Records outside the store which lock leases a process has, and when it last renewed one, for the case that it dies. */
+/** Records outside the store which lock leases a process has, for the case that it dies. */
 export interface LockLedger {
   /** Returns the id for a lock lease that is about to be requested. */
   nextLease(): bigint
-  /** Called before a lock lease's renewal is sent. */
-  renewing(): void
 }

@@ -52,6 +52,8 @@ import { type StartOptions, withProbes } from './slow-start.js'
 export interface EmbeddingOptions extends VersionLimit {
   /** Called once the directory is locked. Its result replaces the name, ids and members in the options. */
   readonly findPlace?: (ports: NodePorts, probes: Probes | null) => Promise<Place>
+  /** Passed on to the service, which calls it for each renewal of a lease. */
+  readonly onRenewal?: (lease: bigint) => void
   /** Receives the function that serves a connection like a client port's, with all rights. Called again after each repair. */
   readonly onServing?: (adopt: (socket: Socket) => Promise<void>) => void
   /** Shows a warning about the data directory. Default: the logger, or a process warning. */

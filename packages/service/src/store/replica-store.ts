@@ -21,6 +21,8 @@ import { ReadClock } from './read-clock.js'
 import { overloaded, type WriteAdmission } from './write-admission.js'
 
 export interface ReplicaStoreOptions {
+  /** @internal Called before a lease's renewal is proposed, whichever protocol has brought it. */
+  readonly onRenewal?: (lease: bigint) => void
   readonly clusterId: number
   readonly replica: Pick<
     Replica<CommandResult, KvQuery, KvAnswer>,
@@ -149,6 +151,7 @@ export class ReplicaStore implements MemberStore {
 
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult> {
     try {
+      if (command.type === 'leaseKeepAlive') this.#options.onRenewal?.(command.lease)
       const encoded = options.encoded ?? encodeCommand(command)
       const refusal = this.#options.machine.admit(command)
       return refusal === null ? this.#attempt(command, encoded, options) : this.#reconsider(refusal, command, encoded, options)

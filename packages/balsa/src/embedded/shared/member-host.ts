@@ -54,7 +54,7 @@ class MemberHost {
   #stopListening: (() => Promise<void>) | null = null
   #adopt: ((socket: Socket) => Promise<void>) | undefined
   #running: Running | null = null
-  #pruneTimer: NodeJS.Timeout | undefined
+  #isPruneDue = false
   #closing: Promise<void> | null = null
 
   constructor(sockets: SocketsDirectory, settings: StoreSettings, opener: Opener) {
@@ -70,16 +70,17 @@ class MemberHost {
       this.#stopListening = await this.#sockets.listen(this.#name, (socket) => void this.#accept(socket))
       if (this.#stopListening === null) throw new BalsaError('DATA_DIRECTORY', `cannot create a socket in ${this.#sockets.dataDir}`)
       hadRival = await this.#hasRival()
+      const locks = new AbandonedLocks(this.#sockets.dataDir, (token) => isOpen(this.#sockets, token))
       const member = await startMember({ ...this.#settings, waitForDataDirMs: 0 }, context, {
         versionLimit: this.#versions.limit,
+        onRenewal: locks.onRenewal,
         onServing: (adopt) => void (this.#adopt = adopt),
       })
-      const locks = new AbandonedLocks(member, (token) => isOpen(this.#sockets, token))
       this.#running = { member, locks }
       // Free the lock after a fatal error too, without waiting for the application's thread.
       member.stopped.then(() => this.#close()).catch(() => undefined)
       this.#pruneSoon()
-      await locks.sweep()
+      await locks.start(member)
       return { member, socketName: this.#name, close: () => this.#close() }
     } catch (error) {
       const hasLost = codeOf(error) === 'LOCKED' && (hadRival || (await this.#hasRival().catch(() => false)))
@@ -95,8 +96,10 @@ class MemberHost {
 
   /** A script that exits without closing its store leaves an entry at each run. */
   #pruneSoon(): void {
-    this.#pruneTimer ??= setTimeout(() => {
-      this.#pruneTimer = undefined
+    if (this.#isPruneDue) return
+    this.#isPruneDue = true
+    setTimeout(() => {
+      this.#isPruneDue = false
       if (this.#closing === null) pruneOpeners(this.#sockets).catch(() => undefined)
     }, PRUNE_AFTER_MS).unref()
   }

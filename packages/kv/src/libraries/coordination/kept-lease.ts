@@ -51,7 +51,6 @@ export class KeptLease implements Lease {
   readonly #leases: CoordinationEnvironment['leases']
   /** The prefix of the lock that the lease backs, or null. A lock's holder gets a grace period when the store closes. */
   readonly #lock: Uint8Array | null
-  readonly #ledger: CoordinationEnvironment['lockLedger']
   /** The lease cannot expire before this time, although it can be revoked. */
   #certainUntilMs: number
   /** `Suspensions.totalMs` when the last successful request was sent. `#certainUntilMs` does not count later suspensions. */
@@ -67,7 +66,7 @@ export class KeptLease implements Lease {
 
   /** `sent` is when the grant request was sent. Counting the TTL from then is safe, because the cluster starts counting later. */
   constructor(
-    { store, clock, leases, suspensions, lockLedger }: CoordinationEnvironment,
+    { store, clock, leases, suspensions }: CoordinationEnvironment,
     id: bigint,
     ttlMs: number,
     sent: Moment,
@@ -81,7 +80,6 @@ export class KeptLease implements Lease {
     this.#clock = clock
     this.#leases = leases
     this.#lock = lock
-    this.#ledger = lock === null ? undefined : lockLedger
     leases.add(this)
     this.id = id
     this.ttlMs = ttlMs
@@ -252,7 +250,6 @@ export class KeptLease implements Lease {
     const suspendedMs = this.#suspensions?.totalMs ?? 0
     const sentMs = this.#clock.now()
     const deadlineMs = Math.min(remainingMs, this.ttlMs * TIMEOUT_SHARE)
-    this.#ledger?.renewing()
     this.#store.keepLeaseAlive(this.id, { deadlineMs, signal: this.signal }).then(
       () => {
         if (this.signal.aborted) return
