@@ -1,4 +1,4 @@
-/** A short run of the applications that `npm run compat -- redis` generates. It installs Valkey and the Redis packages if they are missing. */
+/** A short run of the applications that `npm run compat -- redis` generates. It installs Valkey and the Redis packages. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'

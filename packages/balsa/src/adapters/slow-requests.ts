@@ -37,7 +37,7 @@ export class SlowRequests {
     this.#sessions = sessions
   }
 
-  /** For express-session, which renews in every request. Once the headers are sent, the lifetime stops moving, so a stream cannot prolong it. */
+  /** For express-session, which renews in every request. The lifetime stops moving with the headers, so a stream cannot prolong it. */
   keepDuring(response: ServerResponse, id: string, session: StoredSession): void {
     let activeMs = performance.now()
     this.#keep(response, id, session, () => (response.headersSent ? activeMs : (activeMs = performance.now())))

@@ -18,7 +18,7 @@ const STATEMENT = new RegExp(
   `${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${QUOTED})(?=${BLANK}*(?:#|\\n|$)|${EXPORT}${NAME}=)|[^\\n]*)|[^\\n]+`,
   'gu',
 )
-/** The forms that Compose, dotenv and Node.js read alike. They differ on `$`, `\` and `#` outside single quotes, and on a tab before `#`. */
+/** The forms that Compose, dotenv and Node.js read alike. Outside single quotes they differ on `$`, `\`, `#` and a tab before `#`. */
 const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]*)?(?:(?<= )#.*)?)$/
 
 /** Returns the value of the last BALSA_SECRET. Throws an Error that never quotes the file, since it holds secrets. */
