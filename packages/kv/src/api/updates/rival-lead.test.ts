@@ -56,6 +56,40 @@ it('updates that have lost to a rival fail with the error of a later read', asyn
   expect(await clock.settled(Promise.allSettled(updates))).toMatchObject(updates.map(() => ({ reason: { code: 'INVALID' } })))
 })
 
+it.each(['throws', 'changes nothing', 'writes anyway'])(
+  'a function that %s when sold out decides on a value that was stored',
+  async (kind) => {
+    let falseAlarms = 0
+    // The rival stops with 2 left, at each moment of the store's rounds.
+    for (let sales = 10; sales < 40; sales++) {
+      const { store, rival, clock, sleep, read } = await rivalStores()
+      await clock.settled(rival.put('k', `${sales + 2}`))
+      for (let at = 0; at < sales; at++) void sleep(1 + at * GAP_MS).then(() => rival.increment('k', -1))
+      const buy = async (_: unknown, at: number) => {
+        const seen: number[] = []
+        const sell = (stock = 0): number | undefined => {
+          seen.push(stock)
+          if (stock <= 0 && kind === 'throws') throw new Error('sold out')
+          return stock > 0 || kind === 'writes anyway' ? stock - 1 : undefined
+        }
+        const result = await store
+          .json<number>()
+          .update('k', sell)
+          .catch(() => undefined)
+        const last = Number(seen.at(-1))
+        if (at === 0 && last > 0 && Math.min(...seen) <= 0) falseAlarms += 1
+        return { last, hasWritten: result === last - 1 }
+      }
+      const buyers = await clock.settled(Promise.all(Array.from({ length: 4 }, buy)))
+      await clock.advanceAsync(sales * GAP_MS)
+      expect(buyers.slice(0, 2).map(({ last }) => last > 0)).toEqual([true, true])
+      expect(buyers.map(({ hasWritten }) => hasWritten)).toEqual(buyers.map(({ last }) => last > 0 || kind === 'writes anyway'))
+      expect(Number(await read())).toBe(2 - buyers.filter(({ hasWritten }) => hasWritten).length)
+    }
+    expect(falseAlarms).toBeGreaterThan(0)
+  },
+)
+
 const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [1, 2]
 it.each(seeds)('each success counts once and in order, among deadlines, outages and functions that wait (BALSA_SEED=%i)', async (seed) => {
   const { store, rival, clock, sleep, outage, read } = await rivalStores()
