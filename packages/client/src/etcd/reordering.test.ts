@@ -62,17 +62,28 @@ it('messages keep the order of their calls, through any handle of the channel', 
   expect(written).toEqual(['1', '2', '3', '4'])
 })
 
-it.each([30_000, 600_000])(
-  "puts with a TTL of %i ms grant their leases outside the key's turns, and renew them after a wait",
-  async (ttlMs) => {
-    const { etcd, store, written, methods } = reversingEtcd(WRITE_MS)
-    const put = (value: string) => store.transaction({ success: [{ type: 'put', key: 'k', value, ttlMs }] })
-    const results = await etcd.settle(Promise.all([...'abcde'].map(put)))
-    expect([written.join(''), etcd.clock.now()]).toEqual(['abcde', 6 * WRITE_MS])
-    expect(methods.filter((method) => method === 'LeaseKeepAlive')).toHaveLength(2)
-    expect(results.at(-1)?.results).toMatchObject([{ previous: null }])
-  },
-)
+it.each([30_000, 600_000])("puts with a TTL of %i ms grant their leases outside the key's turns", async (ttlMs) => {
+  const { etcd, store, written, methods } = reversingEtcd(WRITE_MS)
+  const put = (value: string) => store.transaction({ success: [{ type: 'put', key: 'k', value, ttlMs }] })
+  const results = await etcd.settle(Promise.all([...'abcde'].map(put)))
+  expect([written.join(''), etcd.clock.now()]).toEqual(['abcde', 6 * WRITE_MS])
+  expect(methods.filter((method) => method === 'LeaseKeepAlive')).toHaveLength(0)
+  expect(results.at(-1)?.results).toMatchObject([{ previous: null }])
+})
+
+it('a long line of puts with a TTL grants only the leases of its first two', async () => {
+  const { etcd, store, methods } = reversingEtcd(WRITE_MS)
+  await etcd.settle(Promise.all(Array.from({ length: 20 }, () => store.put('k', '', { ttlMs: 30_000 }))))
+  expect(methods.slice(0, methods.indexOf('Txn')).filter((method) => method === 'LeaseGrant')).toHaveLength(2)
+})
+
+it('a put that has waited long with its lease renews it', async () => {
+  const { etcd, store, methods } = reversingEtcd()
+  const react = etcd.react
+  etcd.react = (stream, message) => void etcd.clock.setTimer(stream.method === 'Txn' ? 500 : 0, () => react(stream, message))
+  await etcd.settle(Promise.all([...'ab'].map((value) => store.put('k', value, { ttlMs: 1000 }))))
+  expect(methods.filter((method) => method === 'LeaseKeepAlive')).toHaveLength(1)
+})
 
 it('channels of one name in different namespaces do not wait for each other', async () => {
   const { etcd, store } = reversingEtcd()

@@ -26,14 +26,37 @@ export async function writeWithGrantedLeases(
   if (!isInTurn) commands.requireOpen('transaction')
   const ticket = isInTurn ? order.enterSent(() => txnFootprint(txn)) : order.enter('write', () => txnFootprint(txn))
   try {
-    return await grantAndWrite(environment, txn, budget, ticket)
+    const turn = turnOf(order, ticket, budget.limits())
+    turn?.catch(() => undefined)
+    // Except on etcd, all later writes wait for this one, so it grants its leases at once.
+    if (turn !== null && !order.keepsOrder) await untilNext(ticket, turn)
+    return await grantAndWrite(environment, txn, budget, { ticket, turn })
   } finally {
+    // After a failed grant, the wait still has its timer.
+    if (ticket.blocker !== null) ticket.call?.refuse(budget.spent())
     order.leave(ticket)
   }
 }
 
+/** Resolves when only one call is ahead of the ticket. The grants of a whole line would slow down its turns. */
+async function untilNext(ticket: Ticket, turn: Promise<void>): Promise<void> {
+  for (let ahead = ticket.blocker?.blocker; ahead?.hasLeft === false; ahead = ticket.blocker?.blocker)
+    await Promise.race([turn, new Promise<void>((resolve) => ahead?.onProgress(resolve))])
+  if (ticket.hasLeft) await turn
+}
+
+interface WaitingWrite {
+  readonly ticket: Ticket
+  readonly turn: Promise<void> | null
+}
+
 /** The grants do not wait for the ticket's turn, so that a turn on a key takes one request. */
-async function grantAndWrite(environment: MultiStepEnvironment, txn: Txn, budget: Budget, ticket: Ticket): Promise<CommandResult> {
+async function grantAndWrite(
+  environment: MultiStepEnvironment,
+  txn: Txn,
+  budget: Budget,
+  { ticket, turn }: WaitingWrite,
+): Promise<CommandResult> {
   const { commands, clock } = environment
   for (;;) {
     const granted: bigint[] = []
@@ -54,7 +77,7 @@ async function grantAndWrite(environment: MultiStepEnvironment, txn: Txn, budget
     try {
       const draft = { type: 'txn', stamp: null, txn: leased } as const
       const grantedMs = clock.now()
-      await turnOf(commands.order, ticket, budget.limits())
+      await turn
       const renewals = clock.now() - grantedMs > MAX_UNRENEWED_MS ? granted.map((lease) => renew(environment, lease, budget)) : []
       // The ticket stands for this write.
       const options = ordered(budget.remaining(), { isInTurn: true, footprint: NO_KEYS })
