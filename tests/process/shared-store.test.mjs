@@ -2,7 +2,8 @@
 /** Tests a shared store from a process that does not run its member. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { chmodSync, chownSync, existsSync, readdirSync, renameSync } from 'node:fs'
+import { chmodSync, chownSync, cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
@@ -77,6 +78,21 @@ test('removes the socket of a process that has ended without closing', async (co
   const before = list()
   await (await machine.start()).kill()
   await until(() => list() === before, { what: 'the removal' })
+})
+
+test("takes over after a deploy has deleted Balsa's files", async (context) => {
+  const machine = new Machine(context)
+  const [host, copy] = [await machine.start(), join(machine.parent, 'balsa')]
+  cpSync(new URL('.', import.meta.resolve('balsa')), copy, { recursive: true })
+  const balsa = createRequire(import.meta.url)(join(copy, 'index.cjs'))
+  const store = await balsa.openStore({ dataDir: machine.dataDir, shared: true, deadlineMs: 60_000 })
+  try {
+    rmSync(copy, { recursive: true })
+    await host.kill()
+    assert.equal(await store.increment('n'), 1)
+  } finally {
+    await store.close()
+  }
 })
 
 test('takes over from a thread that is terminated', async (context) => {

@@ -50,7 +50,7 @@ class Fleet {
   host() {
     const { dataDir } = this.#machine
     const hasLock = (/** @type {Process} */ { child }) => readdirSync(dataDir).some((name) => name.startsWith(`lock-${child.pid}-`))
-    return until(() => existsSync(dataDir) && [...this.running].find(hasLock), { ...PATIENTLY, what: 'a host', intervalMs: 5 })
+    return until(() => (existsSync(dataDir) ? [...this.running].find(hasLock) : null), { ...PATIENTLY, what: 'a host', intervalMs: 5 })
   }
 
   /** @param {Process} target */

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
 import { NodeClock } from '@balsa/host'
@@ -41,13 +41,28 @@ function workerFile(): URL | null {
   }
 }
 
+const changeTimeOf = (file: URL | null): number | undefined => (file ? statSync(file, { throwIfNoEntry: false })?.ctimeMs : undefined)
+
+let kept: { readonly source: string | null; readonly changeTimeMs: number | undefined } | undefined
+
+/** Loads the worker's code for a later takeover. By then a deploy may have deleted its file, or replaced it with another release's. */
+export async function keepWorkerCode(): Promise<void> {
+  kept ??= { changeTimeMs: changeTimeOf(workerFile()), source: (await import('./worker-source.js')).workerSource() }
+}
+
+async function workerCode(): Promise<URL | string | null> {
+  const file = workerFile()
+  if (kept === undefined) return file ?? (await import('./worker-source.js')).workerSource()
+  return file !== null && changeTimeOf(file) === kept.changeTimeMs ? file : (kept.source ?? file)
+}
+
 /** The workers that do not run yet. */
 const starting = new Set<Worker>()
 
 /** Starts the worker from its file or its inlined source. Returns the warning to give if it cannot. */
 async function startWorker(port: MessagePort): Promise<Worker | string> {
   if (!mayStartWorkers()) return WORKER_NOT_ALLOWED
-  const code = workerFile() ?? (await import('./worker-source.js')).workerSource()
+  const code = await workerCode()
   // There is no code only when Balsa runs from its TypeScript sources.
   if (code === null) return NO_WORKER
   if (!hasRoomForThread('default', starting.size)) return NO_ROOM_FOR_WORKER

@@ -8,7 +8,7 @@ import { NodeRandom } from '@balsa/host'
 import { requireVolume, SocketsDirectory } from '@balsa/host/internal'
 import { drawIncarnationToken, maxClusterVersionOf, requireSupported } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
-import { MemberThread } from '../member-thread.js'
+import { keepWorkerCode, MemberThread } from '../member-thread.js'
 import { type OpenContext, ReasonLog, WARN_AFTER_MS } from '../opening.js'
 import type { StoreSettings } from '../store-options.js'
 import { fromPlain, toPlain } from '../thread-protocol.js'
@@ -174,7 +174,9 @@ async function firstRoute(plan: SearchPlan): Promise<Route> {
   const timer = setInterval(() => search.isWaitingForHost && log.report(search.obstacle.message), WARN_AFTER_MS)
   const route = await search.run().finally(() => clearInterval(timer))
   try {
-    if (!(route instanceof MemberThread)) checkGreeting(plan, route)
+    if (route instanceof MemberThread) return route
+    checkGreeting(plan, route)
+    if (plan.useWorker) await keepWorkerCode()
     return route
   } catch (error) {
     await leave(route)
