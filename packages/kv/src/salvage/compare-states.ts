@@ -15,12 +15,13 @@ export function compareStates(newest: Backend, lost: readonly LostRange[], earli
     const old = earlier.get('current', key)
     if (old === undefined || decodeHead(old).modRevision !== decodeHead(value).modRevision) counts.outdated++
   }
-  const ranges = lost.values()
+  const ranges = lost.map(({ from, to, keys }) => ({ from, to, keysLeft: keys })).values()
   let range = ranges.next().value
   for (const { key } of allOf(earlier, 'current', PAGE_ENTRIES)) {
     if (newest.get('current', key) !== undefined) continue
     while (range !== undefined && range.to !== null && range.to <= key) range = ranges.next().value
-    if (range !== undefined && range.from <= key) counts.regained++
+    // Keys beyond the number that the range held have been deleted.
+    if (range !== undefined && range.from <= key && range.keysLeft-- > 0) counts.regained++
     else counts.outdated++
   }
   return counts

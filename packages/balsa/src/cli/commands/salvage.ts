@@ -7,7 +7,7 @@ import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { DiskBackend, withEarlierCheckpoints, withSalvage } from '@balsa/host/internal'
 import { type Backend, keyFromString, type KvStateMachine, type Table } from '@balsa/kv'
 import { compareStates, type Salvage } from '@balsa/kv/internal'
-import { BalsaError, isDamage } from '@balsa/raft'
+import { BalsaError, isDamage, messageOf } from '@balsa/raft'
 import { commandsAfter } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server'
 import { syncName } from '../../restore/sync-name.js'
@@ -102,13 +102,19 @@ async function saveBest(newest: Rebuilt, directory: string, scratch: string): Pr
       `The newest checkpoint has ${keys} readable keys and ${unreadable} unreadable ones, so an earlier one was used.`
     best = { gain: regained - outdated, summary: { ...summary, earlierCheckpoint: true, warnings: [warning, ...summary.warnings] } }
   }
-  if (lostKeys.length > 0)
+  await write(newest)
+  if (lostKeys.length === 0) return best.summary
+  try {
     await withEarlierCheckpoints(directory, async (found) => {
       // A checkpoint with the same losses regains nothing, and rebuilding it would copy the whole state.
       if (!isDeepStrictEqual(lostKeysOf(found), lostKeys)) await withRebuilt(found, directory, scratch, consider)
     })
-  if (best.gain === 0) await write(newest)
-  return best.summary
+    return best.summary
+  } catch (error) {
+    // Keep what is saved, for example if the disk has no space for another state.
+    const warning = `An earlier checkpoint may have more keys, but could not be tried: ${messageOf(error)}`
+    return { ...best.summary, warnings: [...best.summary.warnings, warning] }
+  }
 }
 
 const lostKeysOf = ({ losses }: Salvage): Loss[] => losses.filter(({ table }) => table === 'current')
