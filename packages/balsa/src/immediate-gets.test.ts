@@ -97,3 +97,11 @@ it('rejects a cached get after the member has stopped', async () => {
   const error = await store.stopped
   await expect(store.get('absent')).rejects.toThrow(error?.message ?? 'a fatal error')
 })
+
+it('counts its gets in the metrics', async () => {
+  const { store } = await opened()
+  const reads = async () => Number(/^balsa_reads_total (\d+)/m.exec(await store.metrics())?.[1])
+  const before = await reads()
+  for (let gets = 0; gets < 100; gets++) await store.get('absent')
+  expect((await reads()) - before).toBeGreaterThanOrEqual(100)
+})

@@ -33,7 +33,10 @@ export interface ReplicaHooks {
   service: Pick<MemberService, 'firstCommand'> | null
 }
 
-const isRead = ({ type }: KvQuery): boolean => type === 'get' || type === 'range' || type === 'scan' || type === 'txn'
+function readsIn({ type }: KvQuery, answer: KvAnswer): number {
+  if (answer.type === 'gets') return answer.outcomes.reduce((served, outcome) => served + Number(outcome !== 'skipped'), 0)
+  return Number(type === 'get' || type === 'range' || type === 'scan' || type === 'txn')
+}
 
 /** The replica's settings for a server, where thousands of clients share a member and none may hold up the others. */
 export function replicaOptions(
@@ -42,7 +45,7 @@ export function replicaOptions(
 ): ReplicaSettings<CommandResult, KvQuery, KvAnswer> {
   const { clock, machine, metrics } = parts
   return {
-    stateMachine: meteredStateMachine<CommandResult, KvQuery, KvAnswer>(machine, clock, metrics, isRead),
+    stateMachine: meteredStateMachine<CommandResult, KvQuery, KvAnswer>(machine, clock, metrics, readsIn),
     maxClusterVersion: machine.maxClusterVersion,
     minClusterVersion: machine.clusterVersion,
     firstCommand: (context) => parts.hooks.service?.firstCommand(context) ?? null,

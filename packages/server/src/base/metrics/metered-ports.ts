@@ -175,12 +175,12 @@ export class MeteredFileSystem implements FileSystem {
   }
 }
 
-/** Wraps a state machine to time its batches and to count the queries for which `isRead` is true. */
+/** Wraps a state machine to time its batches and to count the reads that its queries have served. */
 export function meteredStateMachine<Result, Query, Answer>(
   inner: StateMachine<Result, Query, Answer>,
   clock: Clock,
   metrics: PortMetrics,
-  isRead: (query: Query) => boolean,
+  readsIn: (query: Query, answer: Answer) => number | boolean,
 ): StateMachine<Result, Query, Answer> {
   const observe = (commands: number, startMs: number): void => {
     metrics.applyLatency.observe((clock.now() - startMs) / 1000)
@@ -200,8 +200,9 @@ export function meteredStateMachine<Result, Query, Answer>(
       return results
     },
     query: (query) => {
-      if (isRead(query)) metrics.reads.increment({})
-      return inner.query(query)
+      const answer = inner.query(query)
+      metrics.reads.increment({}, Number(readsIn(query, answer)))
+      return answer
     },
     snapshot: () => inner.snapshot(),
     restore: (chunks) => inner.restore(chunks),
