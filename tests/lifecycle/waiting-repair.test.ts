@@ -17,7 +17,9 @@ it.each(['openStore', 'replicate'] as const)('%s names the damaged log of the le
   for (const name of ['m1', 'm2', 'm3']) {
     for (const segment of (await readdir(site.path(name))).filter((file) => file.startsWith('wal-'))) {
       await using file = await open(site.path(name, segment), 'r+')
-      await file.write(Buffer.alloc(1024, 1), 0, 1024, 0)
+      // A running member samples the first bytes of a new segment's header and batch, and would rebuild its log if those changed.
+      const from = name === 'm1' ? 0 : 544
+      await file.write(Buffer.alloc(1024, 1), from, 1024 - from, from)
     }
   }
   await expect(site.start('m1', { openTimeoutMs: 2000 })).rejects.toMatchObject({
