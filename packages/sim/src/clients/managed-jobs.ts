@@ -87,18 +87,30 @@ export class ManagedJobs {
     const follow = async (): Promise<unknown> => this.#owed.add((await queue.add('completes', { ...line, priority: random.int(3) - 1 })).id)
     const { id } = await queue.add(fate, { ...line, ...key, delayMs: fate === 'delayed' ? DAY_MS : 0 })
     if (fate === 'dies') this.#owed.add(id)
-    const startMs = this.#world.nowMs
-    await (random.bool() ? follow() : queue.counts())
-    const roundTripMs = this.#world.nowMs - startMs
+    if (random.bool()) await follow()
     await instance.sleep(random.pick([0, 20, 400]) * random.next())
 
-    const abort = new AbortController()
-    const { signal } = abort
-    void instance.sleep(random.next() * 12 * roundTripMs).then(() => abort.abort())
+    const signal = this.#interruption(instance, id)
+    const countInterruption = (): void => {
+      if (signal.aborted) this.#world.coverage.hit('job cancel interrupted')
+    }
     if (fate === 'dies') await this.#retry(queue, id, { signal })
     else if (random.bool(0.3)) this.#owed.add((await queue.add('completes', { ...line, ...key, replace: true, signal })).id)
-    else if ((await queue.cancel(random.pick([id, key]), { signal })) && signal.aborted) this.#world.coverage.hit('job cancel interrupted')
+    else await queue.cancel(random.pick([id, key]), { signal }).finally(countInterruption)
     await follow()
+  }
+
+  /** Returns a signal that aborts at a random time, or sooner at the worst one: when the job has just been deleted. */
+  #interruption(instance: AppInstance, id: string): AbortSignal {
+    const controller = new AbortController()
+    const { signal } = controller
+    const abort = (): void => controller.abort()
+    const untilDeleted = async (): Promise<void> => {
+      for await (const event of instance.store.watch(`_jobs/1/${QUEUE}/job/${id}`, { signal })) if (event.type === 'delete') return
+    }
+    if (this.#random.bool(0.8)) untilDeleted().then(abort, abort)
+    void instance.sleep(this.#random.pick([100, 5000, 5000]) * this.#random.next()).then(abort)
+    return signal
   }
 
   async #retry(queue: Queue<Fate>, id: string, options: Parameters<Queue<Fate>['retry']>[1]): Promise<void> {
