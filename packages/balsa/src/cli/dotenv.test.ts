@@ -17,6 +17,7 @@ it.each([
   ["BALSA_SECRET=a\nHELP='\nBALSA_SECRET=b\n'", 'a'],
   ['# A="\nB=it\'s\nBALSA_SECRET=a\nC=its\'\n# "', 'a'],
   ['DIR="C:\\data\\"\nBALSA_SECRET=a\nB="b"', 'a'],
+  ['BALSA_SECRET=a\nBALSA_SECRET: b\nA="x" BALSA_SECRET=c', 'a'],
 ])('reads the secret in %j', (text, secret) => {
   expect(secretInDotenv(Buffer.from(text, 'latin1'))).toBe(secret)
 })

@@ -26,12 +26,15 @@ export function secretInDotenv(bytes: Buffer): string {
   // Other lines may be in an encoding such as Latin-1. Text in UTF-16 has NUL bytes.
   const isLossy = !isUtf8(bytes) && !bytes.includes(0)
   const text = decodeText(isLossy ? Buffer.from(bytes.toString()) : bytes, 'the file')
-  const found = [...text.matchAll(STATEMENT)].findLast(([, name]) => name === 'BALSA_SECRET')
+  const found = [...text.matchAll(STATEMENT)].findLast(
+    ({ 1: name, 2: sign, index }) => name === 'BALSA_SECRET' && sign === '=' && (index === 0 || text[index - 1] === '\n'),
+  )
   if (found === undefined) throw new Error('it has no line BALSA_SECRET=...; for a file that holds only the secret, use --secret-file')
   const before = text.slice(0, found.index).split('\n')
   const refusal = (reason: string): Error => new Error(`line ${before.length}: ${reason}`)
-  const value = found[2] === '=' && before.at(-1) === '' ? VALUE.exec(found[3] ?? '') : null
-  if (value === null) throw refusal("programs read this value in different ways; write it as BALSA_SECRET='...', on a line of its own")
+  const isAlone = /^[^\S\n]*(?:#|\n|$)/.test(text.slice(found.index + found[0].length))
+  const value = VALUE.exec(found[3] ?? '')
+  if (value === null || !isAlone) throw refusal("programs read this value in different ways; write it as BALSA_SECRET='...'")
   const secret = value[1] ?? value[2] ?? value[3]?.trim() ?? ''
   if (secret === '') throw refusal('BALSA_SECRET is empty')
   if (isLossy && secret.includes('\ufffd')) throw refusal('BALSA_SECRET is not UTF-8 text; save the file as UTF-8')
