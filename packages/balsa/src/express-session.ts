@@ -6,6 +6,7 @@ import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapters/adapter-store.js'
 import { deleteRange } from './adapters/delete-range.js'
 import { holdResponse, holdResponses, openResponseOf } from './adapters/held-responses.js'
+import { takeEndCall, watchEnd } from './adapters/session-caller.js'
 import { expiryOf } from './adapters/session-json.js'
 import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
 import { SlowRequests } from './adapters/slow-requests.js'
@@ -49,6 +50,7 @@ export class ExpressSessionStore extends Store {
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
     // A request that already has a session is reloading it, which renews nothing.
     const response = request.session ? undefined : openResponseOf(request)
+    watchEnd(request)
     const session = super.createSession(request, stored)
     this.#sessions.link(session, stored, session.cookie.expires)
     if (response !== undefined) this.#slowRequests?.keepDuring(response, session.id, session)
@@ -57,13 +59,15 @@ export class ExpressSessionStore extends Store {
 
   /** Stores a session until its cookie expires. The library's own save of an unchanged session only renews it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    const write = this.#sessions.save(this, id, session).then(() => undefined)
+    const isOfLibrary = takeEndCall(requestOf(session))
+    const write = this.#sessions.save(id, session, () => isOfLibrary).then(() => undefined)
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)
   }
 
   /** Renews a session's expiry, if that is due. It never revives a destroyed session. */
   override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
+    takeEndCall(requestOf(session))
     const write = this.#touch(id, session)
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)

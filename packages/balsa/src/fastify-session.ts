@@ -3,8 +3,9 @@ import type { Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/raft'
 import { type Callback, settle } from './adapters/adapter-store.js'
 import { holdResponse, holdResponses } from './adapters/held-responses.js'
+import { isSavedByPlugin } from './adapters/session-caller.js'
 import { expiryOf, hasOriginalMaxAge, type StoredSession } from './adapters/session-json.js'
-import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
+import { type SaveCondition, SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
 import { SlowRequests } from './adapters/slow-requests.js'
 
 export type { StoredSession } from './adapters/session-json.js'
@@ -68,7 +69,9 @@ export class FastifySessionStore {
 
   /** Reads a session, or null if it does not exist. */
   get<Session = StoredSession>(id: string, callback?: Callback<Session | null>): Promise<Session | null | undefined> {
-    const reading = this.#sessions.get<Session>(id).then((read) => (read instanceof Object && hasEnded(read as StoredSession) ? null : read))
+    const reading = this.#sessions
+      .get<Session>(id)
+      .then((read) => (read instanceof Object && hasEnded(read as StoredSession) ? null : read))
     if (callback === undefined) return reading
     const linked = reading.then((read) => {
       if (!(read instanceof Object)) return read
@@ -82,8 +85,7 @@ export class FastifySessionStore {
   set(id: string, session: StoredSession, callback?: Callback): Promise<void> {
     // Versions without generations save a request's session with `set` even while its `destroy()` is pending, which would undo the logout.
     const mayRevive = 'encryptedSessionId' in session && !('__fastifySessionMetadata' in session)
-    const write =
-      (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#sessions.save(this, id, this.#linked(session)).then(() => undefined)
+    const write = (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#save(id, this.#linked(session)).then(() => undefined)
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)
   }
@@ -106,6 +108,10 @@ export class FastifySessionStore {
     return this.#sessions.settleWrite(write, callback)
   }
 
+  #save(id: string, session: StoredSession, condition?: SaveCondition): Promise<boolean> {
+    return this.#sessions.save(id, session, () => isSavedByPlugin(session, this, requestOf(session)), condition)
+  }
+
   #linked(session: StoredSession & { readonly __balsa?: unknown }): StoredSession {
     if (session.__balsa instanceof ReadLink) this.#sessions.link(session, session.__balsa.read)
     return session
@@ -116,7 +122,7 @@ export class FastifySessionStore {
     const accepts = (stored: unknown): boolean => ((stored as WithGeneration).__fastifySessionMetadata?.generation ?? id) === generation
     const condition = { start: startOf(generation), accepts, isRegeneration: !accepts(session) }
     // The error makes the plugin clear the cookie after a logout that was not awaited, also if the session needs no write.
-    if (await (this.#destroying.get(id)?.then(() => false) ?? this.#sessions.save(this, id, session, condition))) return
+    if (await (this.#destroying.get(id)?.then(() => false) ?? this.#save(id, session, condition))) return
     throw Object.assign(new Error('the session has been destroyed or regenerated'), { code: 'ENOENT' })
   }
 }

@@ -13,6 +13,7 @@ type HeldRequest = IncomingMessage & { readonly upgrade?: boolean; readonly stre
 
 const heldOutputs = new WeakMap<Duplex, HeldOutput>()
 const openResponses = new Map<Duplex, Set<ServerResponse>>()
+const responsesOfRequests = new WeakMap<IncomingMessage, ServerResponse>()
 const trackedServers = new WeakSet<Server>()
 let isTracking = false
 
@@ -34,6 +35,7 @@ function track(output: Duplex, response: ServerResponse): void {
   if (!openResponses.has(output)) output.once('close', () => openResponses.delete(output))
   const responses = (openResponses.get(output) ?? new Set()).add(response)
   openResponses.set(output, responses)
+  responsesOfRequests.set(response.req, response)
   response.once('close', () => responses.delete(response))
 }
 
@@ -65,3 +67,6 @@ export function openResponseOf(request: HeldRequest): ServerResponse | undefined
   const responses = openResponses.get(request.httpVersionMajor === 2 && request.stream ? request.stream : request.socket)
   return [...(responses ?? [])].find(({ req }) => req === request)
 }
+
+/** Like `openResponseOf`, also after the response has closed. */
+export const responseOf = (request: IncomingMessage): ServerResponse | undefined => responsesOfRequests.get(request)

@@ -48,6 +48,7 @@ function expressOn(keys: Namespace, random: SeededRandom): Library {
     new Promise<Session & { id: string }>((resolve, reject) => {
       const request = { url: '/', headers: { cookie: `connect.sid=${token}` }, session: undefined as never }
       const response = new ServerResponse(request as never)
+      Object.assign(request, { res: response })
       const ended = new Promise((done) => Object.assign(response, { end: done }))
       const options = { store, secret, resave: random.int(2) === 0, saveUninitialized: false, genid: () => `s${random.int(2 ** 30)}` }
       expressSession({ ...options, cookie: { maxAge: maxAge ?? undefined } })(request as never, response as never, (error?: unknown) => {

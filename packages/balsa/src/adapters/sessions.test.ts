@@ -356,3 +356,19 @@ it('adds no further slack to a copy of a Fastify session', async () => {
   for (let copy = 0; copy < 3; copy++) await sessions.set(id, { ...(await sessions.get(id)) })
   expect(await site.leftMs()).toBe(leftMs)
 })
+
+it('undoes no logout if the Fastify plugin is in an unknown file, and writes a save after the response', async () => {
+  const sessions = new FastifySessionStore(await openStore())
+  await sessions.set('id', { cookie: {} })
+  const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
+  const session: { cookie?: object; save(): Promise<void> } = { ...read, save: (): Promise<void> => sessions.set('id', session) }
+  const server = createServer((raw, response) => {
+    Object.assign(session, { [Symbol('request')]: { raw } })
+    void session.save().then(() => response.end())
+  })
+  await sessions.destroy('id')
+  await fetch(await listen(server))
+  expect(await sessions.get('id')).toBeNull()
+  await session.save()
+  expect(await sessions.get('id')).toEqual({ cookie: {} })
+})

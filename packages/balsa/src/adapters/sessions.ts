@@ -13,7 +13,6 @@ import { AdapterCalls } from './adapter-calls.js'
 import { type Callback, settle, toTtlMs, whenOpenIn } from './adapter-store.js'
 import { FailureWarnings } from './failure-warnings.js'
 import { trackResponses } from './held-responses.js'
-import { isSavedByLibrary } from './session-caller.js'
 import { expiryOf, hasOriginalMaxAge, isSameSession, isShorter, maxAgeOf, type StoredSession, withExpiry } from './session-json.js'
 
 const DAY_MS = 86_400_000
@@ -182,13 +181,13 @@ export class Sessions {
   }
 
   /**
-   * Stores a session that was passed to `store`. The library's own save only renews one that has not changed. Returns false if the session
+   * Stores a session. The library's own save only renews one that has not changed. Returns false if the session
    * is gone, or `condition` does not hold.
    */
-  async save(store: object, id: string, session: StoredSession, condition?: SaveCondition): Promise<boolean> {
+  async save(id: string, session: StoredSession, isOfLibrary: () => boolean, condition?: SaveCondition): Promise<boolean> {
     const json = this.#format.stringify(session)
     const known = this.#origins.get(session)?.version
-    const isRenewal = known && isSameSession(json, known.json) && isSavedByLibrary(session, store)
+    const isRenewal = known && isSameSession(json, known.json) && isOfLibrary()
     return this.#write(id, session, { condition, movesDate: true }, (keys, write, version) =>
       isRenewal && version !== null ? this.#renew(keys, write, version) : this.#put(keys, write, json),
     )
