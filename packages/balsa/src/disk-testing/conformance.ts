@@ -97,6 +97,11 @@ async function restoresAtomically(bench: DiskBench): Promise<void> {
   }
   await bench.flush(machine, half)
   await bench.assertRecovers(imageOf(directory), half, 'after a restore, a flush and a crash')
+  // A machine that has replaced its file may still be writing to the old one.
+  const all = bench.commands.length
+  await bench.apply(machine, half, all)
+  await bench.flush(machine, all)
+  await bench.assertRecovers(imageOf(directory), all, 'after a restore, more commands, a flush and a crash')
 }
 
 /** A snapshot may end at an entry that is no command. The index in the sender's files is then too low. */
