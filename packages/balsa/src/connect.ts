@@ -93,11 +93,14 @@ export function connect(options: AnyOptions): Promise<Client | EtcdStore> {
   })
 }
 
+const usesSecret = (options: AnyOptions): boolean =>
+  (options.members ?? options.secret ?? options.previousSecret ?? options.clusterToken) !== undefined
+
 async function openClient(options: AnyOptions, warn: (message: string) => void): Promise<Client | EtcdStore> {
   checkOptions('connect', options, OPTIONS)
   const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS, strictOrder = false } = options
   const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
-  if ((options.members ?? options.secret ?? options.previousSecret ?? options.clusterToken) !== undefined) {
+  if (usesSecret(options)) {
     const access = readAccess(options)
     requireNetwork('connect to a cluster')
     const client = Client.open({ ...access.clientOptions, deadlineMs, strictOrder, warn })

@@ -53,7 +53,9 @@ export const storeRules = [
   {
     key: 'O6b',
     title: "a read hides keys by its member's clock, without the log",
-    patches: [['service/store/read-clock', 'onUndecided: abandonRead', 'onUndecided: () => undefined']],
+    patches: [
+      ['service/store/read-clock', 'startMs, isBehind, onUndecided: abandonRead', 'startMs, isBehind, onUndecided: () => undefined'],
+    ],
     swarm: ['store', 'default'],
   },
   {

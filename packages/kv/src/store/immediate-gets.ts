@@ -1,6 +1,6 @@
 /**
- * Serves gets without a request, if the member is a sole voter on this thread. Each method returns null unless it has the result. The caller
- * then sends the usual request, which also reports every error.
+ * Serves gets without a request, if the member is a sole voter on this thread. Each method returns null unless it has the result. The
+ * caller then sends the usual request, which also reports every error.
  */
 import type { Clock } from '@balsa/raft'
 import { READ_AT_ONCE } from '@balsa/raft/internal'

@@ -74,7 +74,7 @@ it.each(['throws', 'changes nothing', 'writes anyway'])(
         }
         const result = await store
           .json<number>()
-          .update('k', sell)
+          .update('k', sell as (stock?: number) => number)
           .catch(() => undefined)
         const last = Number(seen.at(-1))
         if (at === 0 && last > 0 && Math.min(...seen) <= 0) falseAlarms += 1
