@@ -3,7 +3,7 @@
  * npm run bench -- takeover [options]
  *
  * Measures the longest wait of a call when the process that runs a shared store's member closes it, or is killed. That process has just
- * written every key, so a kill leaves a log to replay.
+ * written every key, so a kill leaves a log to replay, unless the store has rested until its next checkpoint.
  *
  *   --keys N       keys in the store, with values of 100 bytes (100000)
  *   --rounds N     takeovers of each kind (3)
@@ -12,6 +12,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { openStore } from 'balsa'
 import { root } from '../scripts/processes.mjs'
 import { readFlags, wholeNumber } from '../scripts/usage.mjs'
@@ -20,6 +21,7 @@ import { median } from './load/median.mjs'
 const flags = readFlags(import.meta.url, { keys: { type: 'string', default: '100000' }, rounds: { type: 'string', default: '3' } })
 const [keys, rounds] = [wholeNumber('keys', flags.keys, 1), wholeNumber('rounds', flags.rounds, 1)]
 
+const REST_MS = 6000
 const HOST = `
   import { openStore } from 'balsa'
   const store = await openStore({ dataDir: process.argv[1], shared: true })
@@ -38,7 +40,8 @@ async function longestWaitMs(dataDir, end) {
   if (hasEnded()) throw new Error('the host has failed')
   const store = await openStore({ dataDir, shared: true, deadlineMs: 60_000 })
   await store.increment('count')
-  if (end === 'kill') host.kill('SIGKILL')
+  if (end === 'kill at rest') await sleep(REST_MS)
+  if (end !== 'close') host.kill('SIGKILL')
   else host.disconnect()
   let longestMs = 0
   for (let callsAfter = 0; callsAfter < 10; callsAfter += Number(hasEnded())) {
@@ -54,7 +57,7 @@ async function longestWaitMs(dataDir, end) {
 const directory = await mkdtemp(join(root, '.bench-'))
 try {
   console.log(`| Longest wait of a call, with ${keys} keys | median ms | worst of ${rounds}, ms |\n|---|---|---|`)
-  for (const end of ['close', 'kill']) {
+  for (const end of ['close', 'kill at rest', 'kill']) {
     const waits = []
     for (let round = 0; round < rounds; round++) waits.push(await longestWaitMs(join(directory, `${end}-${round}`), end))
     console.log(`| ${end} | ${median(waits)} | ${Math.max(...waits)} |`)
