@@ -25,6 +25,7 @@ it.each<[Bug, string, RegExp]>([
   ['index at flush', 'a crash during apply', /not that of its appliedIndex 0/],
   ['index at close', 'a flushed state', /appliedIndex is 0, although entry 2 was flushed/],
   ['restores index first', 'a crash during restore', /after a crash during restore, with appliedIndex 12/],
+  ['keeps the replaced file', 'a crash during restore', /after a restore, more commands, a flush and a crash/],
   ['restores no index', 'restore stores', /the stored appliedIndex is 0/],
 ])('catches the bug "%s"', async (bug, title, message) => {
   const found = casesFor((directory) => new FileSum(directory, bug)).find(({ name }) => name.startsWith(title))

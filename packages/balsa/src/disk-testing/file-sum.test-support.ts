@@ -10,6 +10,7 @@ export type Bug =
   | 'index at close'
   | 'restores index first'
   | 'restores no index'
+  | 'keeps the replaced file'
 
 interface Stored {
   readonly sum: number
@@ -24,7 +25,7 @@ export class FileSum implements DiskStateMachine<number, 'sum', number> {
   readonly directory: string
   closes = 0
   restores = 0
-  readonly #file: string
+  #file: string
   readonly #bug: Bug | undefined
   #stored: Stored
   #index: number
@@ -79,5 +80,6 @@ export class FileSum implements DiskStateMachine<number, 'sum', number> {
     this.#index = index
     if (this.#bug === 'restores index first') this.#commit({ index })
     this.#commit(this.#bug === 'restores no index' ? { sum } : { sum, index })
+    if (this.#bug === 'keeps the replaced file') this.#file += '.replaced'
   }
 }

@@ -14,7 +14,7 @@ export async function warnOfNestedData(directory: string, warn: (message: string
     if (!(await hasIdentity(other).catch(() => false))) continue
     return warn(
       `this directory is new, and does not have the data in ${other}. To keep that data, stop and open that directory instead. ` +
-        'Several processes can open a single node with shared: true, and it can grow into a cluster. To move data, restore a backup.',
+        'With openStore, several processes can open it with shared: true. A single node can also grow into a cluster.',
     )
   }
 }
