@@ -46,7 +46,9 @@ export const SLOW_TESTS = [
   'packages/balsa/src/replicate/simulation.test.ts',
   'packages/balsa/src/replicate/state/slices.test.ts',
   'packages/balsa/src/replicate/state/transaction.test.ts',
+  'packages/balsa/src/replicate/test-cluster.test.ts',
   'packages/balsa/src/test-store/test-store.test.ts',
+  'packages/client/src/client-sessions.test.ts',
   'packages/client/src/conformance.test.ts',
   'packages/client/src/exactly-once.test.ts',
   'packages/client/src/history/native-guard.test.ts',
@@ -65,6 +67,7 @@ export const SLOW_TESTS = [
   'packages/host/src/net/tcp-transport.conformance.test.ts',
   'packages/host/src/storage/disk-backend.test.ts',
   'packages/host/src/tls/peer-certificates.test.ts',
+  'packages/kv/src/api/calls/write-queue.test.ts',
   'packages/kv/src/api/order/call-order.test.ts',
   'packages/kv/src/api/order/first-updates.test.ts',
   'packages/kv/src/api/order/stuck-writes.test.ts',
@@ -129,6 +132,7 @@ export const SLOW_TESTS = [
   'packages/sim/src/lab/service-suites.test.ts',
   'packages/sim/src/measure/',
   'packages/sim/src/swarm/',
+  'packages/sim/src/test-cluster/test-machines.test.ts',
 ]
 
 /** Test files that take long and rarely fail. Only the soak runs them. */
