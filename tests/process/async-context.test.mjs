@@ -17,7 +17,9 @@ const user = () => storage.getStore()?.name
 const as = (name, run) => storage.run({ name }, run)
 const eventually = (what, holds) => until(async () => (await holds()) || undefined, { what, timeoutMs: 30_000 })
 // Frameworks load modules during the first request that needs them.
-const { connect, openStore, Replica, replicate, testCluster, testStore } = as('loader', () => createRequire(import.meta.url)('balsa'))
+const { connect, diskMachineConformance, openStore, Replica, replicate, testCluster, testStore } = as('loader', () =>
+  createRequire(import.meta.url)('balsa'),
+)
 
 /** Runs `use` for all users at once. Each passes `spy` to Balsa, and must see only its own context there. */
 async function checkCallback(what, use) {
@@ -106,9 +108,12 @@ const TEST_CLUSTER_CALLBACKS = {
 /** Callbacks outside the tables. */
 const OTHERS = [
   // The tests below check these options.
-  /^(Logger|GivenMigration|Definition\.(commands|migrations)|WithFactory\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
+  /^(Logger|GivenMigration|Definition\.(commands|migrations)|NodeReplicaOptions\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
+  /^(DiskTestOptions\.(open|fingerprint)|DiskMachineFixture\.open|Replica\.onSnapshotFailure\.listener)$/,
   // The parts of a state machine, which only the member's own loops call.
-  /^(StateMachine|ResultCodec|DurableState|StateTransfer|IncomingState|SharedState)\./,
+  /^(StateMachine|DiskStateMachine|DiskState|ResultCodec|DurableState|StateTransfer|IncomingState|SharedState)\./,
+  // A conformance case calls these itself, like `open`, and shares no queue with other callers.
+  /^StateMachineFixture\.(dispose|equal)$/,
   // Needs a disk that hangs. It is guarded like every method of a replica.
   /^Replica\.onStall\.listener$/,
 ]
@@ -286,6 +291,26 @@ test('testCluster follows the same rule', LIMIT, async () => {
   const plain = await as('opener', () => testCluster({ machine: () => note() && machineFor(applied), opened: note, fingerprint: note }))
   await other(() => plain.propose(Uint8Array.of(1)))
   assert.deepEqual([[...given], [...applied]], [['opener'], [undefined]])
+})
+
+test('state on disk: its tools and a failed snapshot follow the same rule', LIMIT, async (context) => {
+  const { directory, members, keep } = await site(context)
+  const [given, applied] = [new Set(), new Set()]
+  const note = () => given.add(user()) && 'same'
+  const open = () => note() && { ...machineFor(applied), durable: { appliedIndex: 0, flush: () => applied.add(user()) } }
+  const cluster = keep(await as('opener', () => testCluster({ open, fingerprint: note })))
+  await other(() => cluster.propose(Uint8Array.of(1)))
+  const stateMachine = () => ({ ...open(), snapshot: fail })
+  const options = { id: 'a', members: { a: members.a }, dataDir: directory, stateMachine, logger: loggerTo(given) }
+  const replica = keep(await as('opener', () => Replica.open(options)))
+  await replica.waitFor('caught-up')
+  await other(() => replica.propose(Uint8Array.of(1)))
+  await checkCallback('onSnapshotFailure', (spy) => replica.onSnapshotFailure(spy) && other(() => assert.rejects(replica.takeSnapshot())))
+  assert.deepEqual([[...given], [...applied]], [['opener'], [undefined]])
+  const commands = Array.from({ length: 20 }, () => Uint8Array.of(1))
+  await checkCallback('diskMachineConformance', (spy) =>
+    assert.rejects(diskMachineConformance(() => ({ open: () => spy() ?? fail(), commands, queries: [0] }))[0].run()),
+  )
 })
 
 test("a command does not see the loader's context with either implementation of AsyncLocalStorage", LIMIT, () => {
