@@ -113,7 +113,7 @@ const OTHERS = [
   // The parts of a state machine, which only the member's own loops call.
   /^(StateMachine|DiskStateMachine|DiskState|ResultCodec|DurableState|StateTransfer|IncomingState|SharedState)\./,
   // A conformance case calls these itself, like `open`, and shares no queue with other callers.
-  /^StateMachineFixture\.(dispose|equal)$/,
+  /^(StateMachineFixture\.(dispose|equal)|diskMachineConformance\.fixture)$/,
   // Needs a disk that hangs. It is guarded like every method of a replica.
   /^Replica\.onStall\.listener$/,
 ]
