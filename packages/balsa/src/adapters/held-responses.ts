@@ -8,12 +8,14 @@ import type { ServerHttp2Stream } from 'node:http2'
 import { type Server, Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { heldConnection, type HeldOutput, heldStream } from './held-output.js'
+import { hiddenField } from './hidden-field.js'
 
 type HeldRequest = IncomingMessage & { readonly upgrade?: boolean; readonly stream?: ServerHttp2Stream }
 
 const heldOutputs = new WeakMap<Duplex, HeldOutput>()
-const openResponses = new Map<Duplex, Set<ServerResponse>>()
-const responsesOfRequests = new WeakMap<IncomingMessage, ServerResponse>()
+/** Arrays, because the tables that a busy Set discards keep its former members alive (see NumberMap). */
+const openResponses = new Map<Duplex, ServerResponse[]>()
+const responsesOfRequests = hiddenField<IncomingMessage, ServerResponse>()
 const trackedServers = new WeakSet<Server>()
 let isTracking = false
 
@@ -33,10 +35,11 @@ export function holdResponse(request: HeldRequest | undefined, write: Promise<un
 function track(output: Duplex, response: ServerResponse): void {
   // A pipelined response emits no `close` if its connection ends before its turn.
   if (!openResponses.has(output)) output.once('close', () => openResponses.delete(output))
-  const responses = (openResponses.get(output) ?? new Set()).add(response)
+  const responses = openResponses.get(output) ?? []
+  responses.push(response)
   openResponses.set(output, responses)
   responsesOfRequests.set(response.req, response)
-  response.once('close', () => responses.delete(response))
+  response.once('close', () => responses.splice(responses.indexOf(response), 1))
 }
 
 /** Starts to record the open responses of this process, because the libraries do not tell a store which request destroys a session. */
@@ -65,7 +68,7 @@ export function holdResponses(matches: (response: ServerResponse) => boolean, wr
 /** Returns undefined for a WebSocket, and for a request that has ended or has no connection. */
 export function openResponseOf(request: HeldRequest): ServerResponse | undefined {
   const responses = openResponses.get(request.httpVersionMajor === 2 && request.stream ? request.stream : request.socket)
-  return [...(responses ?? [])].find(({ req }) => req === request)
+  return responses?.find(({ req }) => req === request)
 }
 
 /** Like `openResponseOf`, also after the response has closed. */

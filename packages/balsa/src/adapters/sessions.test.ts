@@ -372,3 +372,20 @@ it('undoes no logout if the Fastify plugin is in an unknown file, and writes a s
   await session.save()
   expect(await sessions.get('id')).toEqual({ cookie: {} })
 })
+
+it('requests share one timer delay, because Node.js keeps a list for each delay until it has passed', async () => {
+  const site = await siteOf({ library: 'Express', cookie: { maxAge: DAY_MS } })
+  await site.logIn()
+  const timers = vi.spyOn(globalThis, 'setTimeout')
+  for (let request = 0; request < 5; request++) await site.pass(7).then(() => site.visit())
+  const delays = timers.mock.calls.map(([, ms = 0]) => ms).filter((ms) => ms >= MINUTE_MS)
+  timers.mockRestore()
+  expect(delays).toEqual(Array(5).fill(MINUTE_MS))
+})
+
+it.each(['Express', 'Fastify'] as const)('%s keeps a session that would end minutes into its request', async (library) => {
+  const site = await siteOf({ library, cookie: { maxAge: 5 * MINUTE_MS } })
+  await site.logIn()
+  await site.pass(2.5 * MINUTE_MS)
+  expect([await site.visit(() => site.wait(3 * MINUTE_MS)), await site.visit()]).toEqual(['ann', 'ann'])
+})

@@ -13,6 +13,7 @@ import { AdapterCalls } from './adapter-calls.js'
 import { type Callback, settle, toTtlMs, whenOpenIn } from './adapter-store.js'
 import { FailureWarnings } from './failure-warnings.js'
 import { trackResponses } from './held-responses.js'
+import { hiddenField } from './hidden-field.js'
 import { expiryOf, hasOriginalMaxAge, isSameSession, isShorter, maxAgeOf, type StoredSession, withExpiry } from './session-json.js'
 
 const DAY_MS = 86_400_000
@@ -122,7 +123,7 @@ export class Sessions {
   readonly #hasSlack: boolean
   readonly #isFixed: boolean
   readonly #warnings: FailureWarnings
-  readonly #origins = new WeakMap<object, Origin>()
+  readonly #origins = hiddenField<object, Origin>()
   /** The last call that was made for each id, while it is pending. */
   readonly #lastWrites = new Map<string, Origin>()
 
@@ -173,7 +174,7 @@ export class Sessions {
   /** Records that a library has made `session` from a result of `get`. `date` is the object that it has made from the stored date. */
   link(session: StoredSession, read: object, date?: unknown): void {
     const origin = this.#origins.get(read)
-    if (origin !== undefined && !this.#origins.has(session)) this.#origins.set(session, { ...origin, date })
+    if (origin !== undefined && this.#origins.get(session) === undefined) this.#origins.set(session, { ...origin, date })
   }
 
   isWriting(id: string): boolean {
