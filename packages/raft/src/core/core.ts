@@ -3,7 +3,7 @@ import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } fro
 import type { Effects, Input, RecoveredState, Role } from './effects.js'
 import { becomeFollower, campaign, isSticky, refuseVote, resetElectionTimer } from './election.js'
 import { leaderDeadlineMs } from './leader.js'
-import { freshAsOfMs, needsNoRound } from './lease.js'
+import { coversAllVisible, freshAsOfMs, needsNoRound } from './lease.js'
 import type { Health, Message } from './messages.js'
 import type { CoreOptions } from './options.js'
 import { resolveCoreOptions } from './options.js'
@@ -111,7 +111,7 @@ export class RaftCore {
 
   /** Whether a linearizable read may use the state that is applied up to `applied`, without a ReadIndex round. Only a sole voter may. */
   mayReadAtOnce(applied: LogIndex): boolean {
-    return applied >= this.#state.commitIndex && needsNoRound(this.#state)
+    return coversAllVisible(this.#state, applied) && needsNoRound(this.#state)
   }
 
   /** Sets the health of this member's disk and event loop. The leader uses it to choose the target of a leadership transfer. */

@@ -41,6 +41,7 @@ export function becomeLeader(state: CoreState): void {
     rounds: [],
     provenRound: null,
     widenRoundAtMs: Infinity,
+    hasHadPeer: false,
     leaseAboveRound: -1,
     timeout,
   }
@@ -73,6 +74,7 @@ function syncProgress(state: CoreState, leadership: Leadership): void {
     leadership.progress.set(id, new Progress(id, asIndex(state.log.lastIndex + 1), state.nowMs))
   }
   leadership.peers = [...leadership.progress.values()]
+  leadership.hasHadPeer ||= leadership.peers.length > 0
 }
 
 /** Returns the cluster time. It never decreases along the log, and only the leader's monotonic clock advances it. */

@@ -214,3 +214,21 @@ describe('the age of a leader’s state', () => {
     expect(reported).toMatchObject([{ fresh: { stamp: 77, index: 1 } }])
   })
 })
+
+describe('reads without a round', () => {
+  const mayRead = (node: IsolatedCore, ...applied: number[]): boolean[] => applied.map((index) => node.core.mayReadAtOnce(asIndex(index)))
+
+  it('a single node must have applied all earlier terms, but not the entries of its own', () => {
+    const node = new IsolatedCore({ configuration: configurationOf([1]), log: [1, 1] }).lead()
+    node.propose('a')
+    expect([node.core.commitIndex, mayRead(node, 1, 2, 3, 4)]).toEqual([4, [false, false, true, true]])
+  })
+
+  it('a sole voter must have applied all that a learner may have, even after that has left', () => {
+    const node = new IsolatedCore({ configuration: configurationOf([1], [2]) }).lead()
+    node.propose('a')
+    expect(mayRead(node, 1, 2)).toEqual([false, true])
+    node.step({ type: 'change', ref: 1, changes: [{ type: 'remove', id: asMemberId(2) }], force: false })
+    expect([node.core.peers(), mayRead(node, 1, node.core.commitIndex)]).toEqual([[], [false, true]])
+  })
+})

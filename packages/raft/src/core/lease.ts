@@ -91,6 +91,14 @@ export function needsNoRound(state: CoreState): boolean {
   return alone && state.log.termAt(state.commitIndex) === state.term
 }
 
+/**
+ * Whether `applied` includes every entry whose effect a client may have seen. An entry is visible only once a member has applied it. So a
+ * leader that has had no peer need not wait for the committed entries of its own term: their callers are still waiting.
+ */
+export function coversAllVisible(state: CoreState, applied: LogIndex): boolean {
+  return applied >= state.commitIndex || (state.leadership?.hasHadPeer === false && state.log.termAt(applied) === state.term)
+}
+
 /** The latest time at which a state applied up to `applied` is known to have been current, or -Infinity. */
 export function freshAsOfMs(state: CoreState, applied: LogIndex, nowMs: number): number {
   const { leadership } = state

@@ -40,6 +40,8 @@ export interface Leadership {
   provenRound: RoundRecord | null
   /** When the read round in flight goes to the followers that it has left out, or Infinity. */
   widenRoundAtMs: number
+  /** Whether the leader has replicated to any member in this term, even to one that has left since. */
+  hasHadPeer: boolean
   /** Only rounds above this number give a lease. Until such a round is confirmed, an aborted transfer may still take effect. */
   leaseAboveRound: number
   /** The cached check-quorum deadline. */
