@@ -17,8 +17,8 @@ export async function retryCall<Value, Options extends CallOptions>(
   options: Options,
   attempt: (options: Options) => Promise<Value>,
   shouldRetry: (error: BalsaError) => boolean = isLeaderChange,
+  startMs: number = clock.now(),
 ): Promise<Value> {
-  const startMs = clock.now()
   let limited = options
   let last: BalsaError | null = null
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {

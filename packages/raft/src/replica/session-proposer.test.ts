@@ -71,4 +71,24 @@ describe('exactlyOnce', () => {
       ),
     ).toBe(expected)
   })
+
+  it('counts the time of the first attempt toward the deadline, and then frees its place', async () => {
+    const clock = new ManualClock()
+    const place = { index: asIndex(9), term: asTerm(1) }
+    const deadlines: (number | undefined)[] = []
+    const proposer = new SessionProposer<string>({
+      clock,
+      random: new SeededRandom(1),
+      tag,
+      maxPending: 1,
+      propose: async (_, { untilMs }) => {
+        if (deadlines.push(untilMs) > 1) return { ...place, result: { ...place, result: 'applied' } }
+        await new Promise<void>((resolve) => clock.setTimer(400, resolve))
+        throw new BalsaError('LEADERSHIP_LOST', 'first attempt')
+      },
+    })
+    const startMs = clock.now()
+    for (const word of ['a', 'b', 'c']) await clock.settled(proposer.propose(bytesOf(word), { timeoutMs: 1000 }))
+    expect(deadlines).toEqual([undefined, startMs + 1000, undefined, undefined])
+  })
 })
