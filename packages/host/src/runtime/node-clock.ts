@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers'
 import type { Clock, Timer } from '@balsa/raft'
-import { GUARD_STORE } from '@balsa/raft/internal'
+import { BEFORE_INPUT, GUARD_STORE } from '@balsa/raft/internal'
 import { outsideContext } from './async-context.js'
 import { guardStore } from './context-boundary.js'
 import { defer } from './deferred-work.js'
@@ -12,14 +12,18 @@ const MAX_DELAY_MS = 0x7fff_ffff
 /** Fractional delays of at least this many ms are rounded up. Node.js can fire a timer 2 ms early, which would cost a second wake-up. */
 const ROUND_UP_FROM_MS = 20
 
+/** Uses a promise, because fake timers in a user's tests can swallow a call of `process.nextTick` or `queueMicrotask`. */
+const beforeInput = (callback: () => void): void => outsideContext(() => void Promise.resolve().then(callback))
+
 /** Monotonic time and timers of the process. Timers keep the process alive until they are cancelled, and hold no async context. */
 export class NodeClock implements Clock {
   #awakeUntilMs = -Infinity
   #isAwake = false
 
   constructor() {
-    // Not declared, so that it stays out of the public type.
+    // Not declared, so that they stay out of the public type.
     Object.defineProperty(this, GUARD_STORE, { value: guardStore })
+    Object.defineProperty(this, BEFORE_INPUT, { value: beforeInput })
   }
 
   now(): number {

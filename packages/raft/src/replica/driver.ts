@@ -19,6 +19,7 @@ import { EventHub } from './events.js'
 import { ForwardReceiver } from './forward-receiver.js'
 import { ForwardSender } from './forward-sender.js'
 import { GroupCommit } from './group-commit.js'
+import { Iterations } from './iterations.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
@@ -102,7 +103,7 @@ export class Driver<Result> {
   #inbox: Input[] = []
   /** The queued leadership transfers and membership changes. */
   #requests: Input[] = []
-  #scheduled = false
+  readonly #iterations: Iterations
   /** An iteration is running and will step any new input. */
   #stepping = false
   /** Applying was postponed, so that messages and log writes go first. */
@@ -125,6 +126,7 @@ export class Driver<Result> {
     const { limits, snapshots: policy, slowness, gatherMs } = options
     this.core = core
     this.#clock = clock
+    this.#iterations = new Iterations(clock, core, this.#iterate)
     this.#storage = storage
     this.#machine = machine
     this.#options = options
@@ -235,9 +237,13 @@ export class Driver<Result> {
 
   /** Schedules an iteration, to run after the I/O that has already arrived is delivered. */
   schedule(): void {
-    if (this.#scheduled || this.#stepping || !this.#running) return
-    this.#scheduled = true
-    this.#clock.defer(this.#iterate)
+    if (!this.#stepping && this.#running) this.#iterations.schedule()
+  }
+
+  /** Heartbeats carry ReadIndex rounds. A single read has nothing to share an iteration with, so its round need not wait for other I/O. */
+  #hurryRound(): void {
+    const isAlone = this.reads.pending <= 1 && this.proposals.pending + this.forwardSender.pending === 0
+    if (isAlone && this.#options.busyPolling && !this.#stepping) this.#iterations.scheduleEarly()
   }
 
   track(work: Promise<unknown>): void {
@@ -304,6 +310,7 @@ export class Driver<Result> {
       if (message.from !== from || message.to !== this.core.id) return void this.droppedMessages++
       if (message.type === 'heartbeat' || message.type === 'appendEntries') this.calls.heardLeader(message.term)
       if (message.type === 'heartbeat' && message.term < this.core.term) this.stalls.heardEarlierLeader(from)
+      if (message.type === 'heartbeat' || message.type === 'heartbeatResponse') this.#hurryRound()
       this.input({ type: 'message', message })
     } catch (error) {
       // Count and drop a malformed message. Raft tolerates message loss.
@@ -313,7 +320,6 @@ export class Driver<Result> {
   }
 
   readonly #iterate = (): void => {
-    this.#scheduled = false
     if (!this.#running) return
     try {
       let passes = 0
