@@ -313,19 +313,24 @@ export function decodeBatchHeader(bytes: Uint8Array, at: number, crc32: Crc32): 
 }
 
 /** Returns the unverified length of the record at `at`, or null if its 16-byte header is incomplete. */
-export function peekRecordBytes(bytes: Uint8Array, at: number): number | null {
+export function peekRecordBytes(bytes: Uint8Array, at: number, view: DataView = viewOf(bytes)): number | null {
   if (at + RECORD_HEADER_BYTES > bytes.length) return null
-  return RECORD_HEADER_BYTES + viewOf(bytes).getUint32(at + 4, true)
+  return RECORD_HEADER_BYTES + view.getUint32(at + 4, true)
 }
 
 /**
  * Decodes the record at `at`. Throws CORRUPT, naming `where(at)`, for a wrong checksum or invalid content, and NEWER_VERSION for an unknown
- * type or flag (both fatal). If `crc32` is null, the checksum is not verified.
+ * type or flag (both fatal). If `crc32` is null, the checksum is not verified. Many calls can share one `view` of `bytes`.
  */
-export function decodeRecord(bytes: Uint8Array, at: number, crc32: Crc32 | null, where: (at: number) => string): DecodedRecord {
-  const size = peekRecordBytes(bytes, at)
+export function decodeRecord(
+  bytes: Uint8Array,
+  at: number,
+  crc32: Crc32 | null,
+  where: (at: number) => string,
+  view: DataView = viewOf(bytes),
+): DecodedRecord {
+  const size = peekRecordBytes(bytes, at, view)
   if (size === null || at + size > bytes.length) return corrupt('record is longer than the space it is in', where(at))
-  const view = viewOf(bytes)
   if (crc32 !== null && view.getUint32(at, true) !== crc32(bytes.subarray(at + 4, at + size)))
     return corrupt('record has a wrong checksum', where(at))
   const type = view.getUint8(at + 8)
@@ -335,28 +340,28 @@ export function decodeRecord(bytes: Uint8Array, at: number, crc32: Crc32 | null,
     sequence: view.getUint32(at + 12, true) * 0x1_0000 + view.getUint16(at + 10, true),
     lastInBatch: flags === LAST_IN_BATCH,
     size,
-    record: decodeBody(view, bytes, type, at + RECORD_HEADER_BYTES, size - RECORD_HEADER_BYTES, where(at)),
+    record: decodeBody(view, bytes, type, at + RECORD_HEADER_BYTES, size - RECORD_HEADER_BYTES, () => where(at)),
   }
 }
 
-function decodeBody(view: DataView, bytes: Uint8Array, type: number, at: number, length: number, where: string): LogRecord {
+function decodeBody(view: DataView, bytes: Uint8Array, type: number, at: number, length: number, where: () => string): LogRecord {
   if (type === RecordType.entry) return { type: 'entry', entry: decodeEntry(view, bytes, at, length, where) }
   if (type === RecordType.hardState) {
-    if (length !== HARD_STATE_BYTES) return corrupt(`hard state of ${length} bytes`, where)
-    return { type: 'hardState', hardState: decodeHardState(view, at, where) }
+    if (length !== HARD_STATE_BYTES) return corrupt(`hard state of ${length} bytes`, where())
+    return { type: 'hardState', hardState: decodeHardState(view, at, where()) }
   }
-  if (type === RecordType.head) return { type: 'head', head: decodeHead(view, bytes, at, length, where) }
-  throw newerVersion(where, `unknown record type ${type}`)
+  if (type === RecordType.head) return { type: 'head', head: decodeHead(view, bytes, at, length, where()) }
+  throw newerVersion(where(), `unknown record type ${type}`)
 }
 
-function decodeEntry(view: DataView, bytes: Uint8Array, at: number, length: number, where: string): Entry {
-  if (length < ENTRY_HEADER_BYTES) return corrupt(`entry of ${length} bytes`, where)
+function decodeEntry(view: DataView, bytes: Uint8Array, at: number, length: number, where: () => string): Entry {
+  if (length < ENTRY_HEADER_BYTES) return corrupt(`entry of ${length} bytes`, where())
   const index = getU64(view, at)
   const term = getU64(view, at + 8)
   const type = view.getUint8(at + 24)
-  if (!(index > 0) || !(term >= 0)) return corrupt('entry with an impossible index or term', where)
+  if (!(index > 0) || !(term >= 0)) return corrupt('entry with an impossible index or term', where())
   if (type !== EntryType.noop && type !== EntryType.command && type !== EntryType.configuration && type !== EntryType.stripped) {
-    throw newerVersion(where, `unknown entry type ${type}`)
+    throw newerVersion(where(), `unknown entry type ${type}`)
   }
   return {
     index: asIndex(index),

@@ -9,7 +9,7 @@ import type { Configuration, Entry, HardState, Identity, LogIndex, SnapshotMeta 
 import { asTerm, EntryType, formatId, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import { LogState } from './log-state.js'
 import { PositionIndex } from './position-index.js'
-import { decodeRecord, HeadOrigin, type LogHead, type LogRecord } from './record.js'
+import { decodeRecord, HeadOrigin, type LogHead, type LogRecord, viewOf } from './record.js'
 import { configurationAt } from '../base/stored-configuration.js'
 import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentName, segmentNameIn, segmentNumbers } from './segment.js'
 import { findLaterBatch, type ScannedBatch, SegmentScanner } from './segment-scanner.js'
@@ -177,12 +177,13 @@ class Recovery {
     const records: LogRecord[] = []
     this.#last = { batch: header.number, sequence: header.firstSequence, tail: tailOf(this.#state), records }
     const where = (at: number): string => `${path} (byte ${batch.fileOffset + at})`
+    const view = viewOf(bytes)
     let at = batch.bodyStart
     const end = batch.bodyStart + header.bodyBytes
     let sequence = header.firstSequence
     while (at < end) {
       // Skip the record's checksum, because the batch checksum that covers it has just been verified.
-      const decoded = decodeRecord(bytes, at, null, where)
+      const decoded = decodeRecord(bytes, at, null, where, view)
       const { record } = decoded
       records.push(record)
       if (decoded.sequence !== sequence)
