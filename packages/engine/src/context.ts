@@ -26,6 +26,8 @@ export interface EngineLimits {
   readonly slackBytes: number
   /** A checkpoint starts this long after a change, at the latest. */
   readonly maxDelayMs: number
+  /** A checkpoint that is cheap starts once a restart would have to apply this many log entries again. */
+  readonly replayEntries: number
   /** Background work yields to the event loop after this long. */
   readonly sliceMs: number
 }
@@ -41,6 +43,7 @@ const DEFAULT_LIMITS: EngineLimits = {
   dirtyBytes: 64 * MiB,
   slackBytes: 64 * MiB,
   maxDelayMs: 5000,
+  replayEntries: Number.POSITIVE_INFINITY,
   sliceMs: 4,
 }
 

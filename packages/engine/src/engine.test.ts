@@ -55,6 +55,21 @@ test('a change becomes durable after maxDelayMs, and an idle engine has no timer
   expect([engine.durableIndex, clock.pending]).toEqual([1, 0])
 })
 
+test.each([
+  { limits: { replayEntries: 100 }, keysEach: 1, durableIndex: 200 },
+  { limits: { replayEntries: 100 }, keysEach: 20, durableIndex: 0 },
+  { limits: {}, keysEach: 1, durableIndex: 0 },
+])('a checkpoint follows replayEntries only if it is cheap: %j', async ({ limits, keysEach, durableIndex }) => {
+  const engine = await open(new MemoryFileSystem(), { limits })
+  for (let index = 1; index <= 250; index++) {
+    engine.write(index, (batch) => {
+      for (let key = 0; key < keysEach; key++) batch.put('current', `${index}/${key}`, new Uint8Array(100))
+    })
+    await idle()
+  }
+  expect(engine.durableIndex).toBe(durableIndex)
+})
+
 test('a flush completes even if `limitDurability` always stays behind the applied index', async () => {
   const engine = await open(new MemoryFileSystem())
   const random = new SeededRandom(1)

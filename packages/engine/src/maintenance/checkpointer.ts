@@ -8,6 +8,9 @@ import type { Timer } from '@balsa/raft'
 import { MANIFEST, writeManifest } from '../files/manifest.js'
 import type { Cut, State } from '../state.js'
 
+/** A checkpoint is cheap if it has at most this many bytes of nodes for each log entry. Scattered writes change a leaf each. */
+const CHEAP_BYTES_PER_ENTRY = 1024
+
 export interface CheckpointHooks {
   /** The highest applied index that may become durable. */
   limit(): number
@@ -28,6 +31,8 @@ export class Checkpointer {
   #cutChange = 0
   #wantedChange = 0
   #durableChange = 0
+  /** The applied index at the last request. */
+  #wantedIndex: number
   #timer: Timer | null = null
   #running: Promise<void> | null = null
   #isStopped = false
@@ -35,6 +40,7 @@ export class Checkpointer {
   constructor(state: State, hooks: CheckpointHooks) {
     this.#state = state
     this.#hooks = hooks
+    this.#wantedIndex = state.appliedIndex
   }
 
   /** Whether the changed nodes that await a checkpoint have reached `dirtyBytes`, so that writers should wait. */
@@ -56,7 +62,9 @@ export class Checkpointer {
       nodeBytes += changes.nodeBytes
       valueBytes += changes.valueBytes
     }
-    if (nodeBytes >= context.limits.dirtyBytes || valueBytes >= context.limits.slackBytes) this.request()
+    const entries = this.#state.appliedIndex - this.#wantedIndex
+    const savesReplay = entries >= Math.max(context.limits.replayEntries, nodeBytes / CHEAP_BYTES_PER_ENTRY)
+    if (savesReplay || nodeBytes >= context.limits.dirtyBytes || valueBytes >= context.limits.slackBytes) this.request()
     else if (!this.#isStopped) this.#timer ??= context.clock.setTimer(context.limits.maxDelayMs, () => void this.request())
   }
 
@@ -64,6 +72,7 @@ export class Checkpointer {
   request(): () => boolean {
     const change = this.#lastChange
     this.#wantedChange = change
+    this.#wantedIndex = this.#state.appliedIndex
     this.#cancelTimer()
     this.advance()
     return () => this.#durableChange >= change

@@ -48,10 +48,10 @@ export class DiskBackend extends ReadThrough implements Backend {
 
   /** Opens, converts or creates the tables in the directory. @throws IO_ERROR, DISK_FULL, CORRUPT, NEWER_VERSION (fatal). */
   static async open(options: DiskBackendOptions): Promise<DiskBackend> {
-    const { directory, fileSystem, clock, maxDelayMs, retryWhenFull, freeBytes = freeDiskBytes } = options
+    const { directory, fileSystem, clock, maxDelayMs, replayEntries = Infinity, retryWhenFull, freeBytes = freeDiskBytes } = options
     const settings: EngineOptions = {
       ...engineFiles(directory, fileSystem, clock),
-      limits: maxDelayMs === undefined ? {} : { maxDelayMs },
+      limits: maxDelayMs === undefined ? { replayEntries } : { replayEntries, maxDelayMs },
       retry: retryWhenFull && ((attempt) => retryWhenFull(async () => attempt())),
       freeBytes: async () => freeBytes(directory),
       onCheckpoint: options.onCommit,

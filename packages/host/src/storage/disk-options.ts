@@ -14,6 +14,8 @@ export interface DiskBackendOptions extends IgnoredOptions {
   readonly clock?: Clock | undefined
   /** The longest time in ms before a batch is written to disk. Default 5000. */
   readonly maxDelayMs?: number
+  /** After this many log entries, batches are written sooner if that is cheap. Default: never. */
+  readonly replayEntries?: number | undefined
   /** Returns the space in a directory that reclamation may count on, or null if unknown. Default: what the file system reports. */
   readonly freeBytes?: ((directory: string) => number | null) | undefined
   /** Called with the duration of each checkpoint. */

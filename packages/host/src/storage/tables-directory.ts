@@ -18,7 +18,10 @@ export interface VerifyOptions {
 }
 
 export interface TablesOptions
-  extends Pick<DiskBackendOptions, 'clock' | 'onConverting' | 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull' | 'freeBytes'> {
+  extends Pick<
+    DiskBackendOptions,
+    'clock' | 'replayEntries' | 'onConverting' | 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull' | 'freeBytes'
+  > {
   readonly fileSystem?: FileSystem | undefined
 }
 

@@ -56,6 +56,8 @@ export interface EmbeddingOptions extends VersionLimit {
   readonly onRenewal?: (lease: bigint) => void
   /** Receives the function that serves a connection like a client port's, with all rights. Called again after each repair. */
   readonly onServing?: (adopt: (socket: Socket) => Promise<void>) => void
+  /** After this many log entries, the tables take an early checkpoint if that is cheap. */
+  readonly replayEntries?: number
   /** Shows a warning about the data directory. Default: the logger, or a process warning. */
   readonly warn?: (message: string) => void
 }
@@ -70,6 +72,7 @@ interface MemberHost {
   readonly fileSystem: NodePorts['fileSystem']
   readonly health: StorageHealth
   readonly directory: string
+  readonly replayEntries: number | undefined
 }
 
 /** The components below the service: log, state machine, peer transport and replica. */
@@ -116,7 +119,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   return openMember<Parts, RunningMember, StartedMember>({ ...given, warn, access, clientListeners, whileLocking }, async (ports) => {
     const options = { ...settings, list: listOf(settings), ...(await given.findPlace?.(ports, access && probesOn(access))) }
     const { clusterId, memberId, fileSystem = ports.fileSystem } = options
-    const host = { ...ports, options, logger, names, health }
+    const host = { ...ports, options, logger, names, health, replayEntries: given.replayEntries }
     const newest: Newest = {}
     return {
       ...host,
@@ -186,7 +189,8 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
     )
   const settings = { clock, crc32, maxClusterVersion, maxReadHeapBytes: heapBytes / 4 }
   // Open the tables before the log, so that a state written by a newer release is refused first.
-  const tables = options.stateMachine === undefined ? { backend: await openMemberTables(host, context, metrics) } : undefined
+  const tables =
+    options.stateMachine === undefined ? { backend: await openMemberTables(host, context, metrics, host.replayEntries) } : undefined
   const machine = options.stateMachine ?? new KvStateMachine({ ...settings, ...tables })
   const hooks: ReplicaHooks = { service: null }
   const lateHeartbeats = new LateHeartbeats(clock, options.heartbeatIntervalMs)

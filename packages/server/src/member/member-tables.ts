@@ -16,6 +16,7 @@ export async function openMemberTables(
   { directory: path, clock, logger }: { readonly directory: string; readonly clock: Clock; readonly logger: Logger },
   context: RunContext,
   metrics: MemberMetrics,
+  replayEntries: number | undefined,
 ): Promise<Backend> {
   const { directory, backend } = await openTables(borrowed(path), {
     onCommit: (ms) => metrics.backendCommit.observe(ms / 1000),
@@ -26,6 +27,7 @@ export async function openMemberTables(
       logger[occasion === 'scrub' ? 'debug' : 'info']({ occasion, bytes, ms: Math.round(ms) }, 'verified the data file'),
     onConverting: conversionLog(logger, clock),
     clock,
+    replayEntries,
   })
   context.onClose(() => directory.close())
   // Stop the member if background work on the tables fails, even if the member is idle.

@@ -24,6 +24,8 @@ import { VersionHold } from './version-hold.js'
 const HELLO_TIMEOUT_MS = 10_000
 const POLL_MS = 10
 const PRUNE_AFTER_MS = 1000
+/** If this process is killed, all others wait while the next member applies the log since the last checkpoint. */
+const REPLAY_ENTRIES = 4000
 
 interface Running {
   readonly member: Member
@@ -73,6 +75,7 @@ class MemberHost {
       const locks = new AbandonedLocks(this.#sockets.dataDir, (token) => isOpen(this.#sockets, token))
       const member = await startMember({ ...this.#settings, waitForDataDirMs: 0 }, context, {
         versionLimit: this.#versions.limit,
+        replayEntries: REPLAY_ENTRIES,
         onRenewal: locks.onRenewal,
         onServing: (adopt) => void (this.#adopt = adopt),
       })
