@@ -99,7 +99,8 @@ export class Round implements RoundControl {
   }
 
   get #hasWaitedLong(): boolean {
-    return this.#environment.clock.now() - this.#first.madeMs > LONG_WAIT_MS
+    const { madeMs, update } = this.#first
+    return this.#environment.clock.now() - madeMs > Math.min(LONG_WAIT_MS, update.budget.totalMs / 4)
   }
 
   get #followsRivals(): boolean {
