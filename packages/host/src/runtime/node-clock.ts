@@ -21,9 +21,9 @@ export class NodeClock implements Clock {
   #isAwake = false
 
   constructor() {
-    // Not declared, so that they stay out of the public type.
-    Object.defineProperty(this, GUARD_STORE, { value: guardStore })
-    Object.defineProperty(this, BEFORE_INPUT, { value: beforeInput })
+    // Not declared, so that they stay out of the public type. Configurable, so that a Proxy may bind them.
+    Object.defineProperty(this, GUARD_STORE, { value: guardStore, configurable: true })
+    Object.defineProperty(this, BEFORE_INPUT, { value: beforeInput, configurable: true })
   }
 
   now(): number {
