@@ -376,10 +376,13 @@ it('undoes no logout if the Fastify plugin is in an unknown file, and writes a s
 it('requests share one timer delay, because Node.js keeps a list for each delay until it has passed', async () => {
   const site = await siteOf({ library: 'Express', cookie: { maxAge: DAY_MS } })
   await site.logIn()
-  const timers = vi.spyOn(globalThis, 'setTimeout')
+  // Not a spy: `restoreAllMocks` in a later file would put the fake timer back.
+  const fake = setTimeout
+  const timers = vi.fn(fake)
+  Object.assign(globalThis, { setTimeout: timers })
+  onTestFinished(() => void Object.assign(globalThis, { setTimeout: fake }))
   for (let request = 0; request < 5; request++) await site.pass(7).then(() => site.visit())
   const delays = timers.mock.calls.map(([, ms = 0]) => ms).filter((ms) => ms >= MINUTE_MS)
-  timers.mockRestore()
   expect(delays).toEqual(Array(5).fill(MINUTE_MS))
 })
 
