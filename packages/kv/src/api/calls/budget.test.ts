@@ -4,8 +4,7 @@ import { Budget } from './budget.js'
 
 it.each([
   [1, [2, 4, 8]],
-  [16, [32, 64, 125]],
-  [32, [64, 125, 125]],
+  [32, [32, 64, 125]],
 ])('after %i wasted writes, the mean pauses are %j ms', async (wastedWrites, expected) => {
   const clock = new ManualClock()
   const environment = { clock, random: { next: () => 0.5 }, defaultDeadlineMs: 10_000 }

@@ -21,7 +21,7 @@ export interface MultiStepEnvironment {
 type BudgetEnvironment = Pick<MultiStepEnvironment, 'clock' | 'random' | 'defaultDeadlineMs' | 'backend'>
 
 const FIRST_BACKOFF_MS = 4
-const BACKOFF_MS_PER_WRITE = 4
+const BACKOFF_MS_PER_WRITE = 2
 const MAX_BACKOFF_MS = 250
 
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>

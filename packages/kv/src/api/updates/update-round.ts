@@ -32,8 +32,6 @@ const MAX_WASTED_BYTES = 256 * 1024
 /** A write that loses reads its keys only if they and their values had at most this size, because its session stores the result. */
 const MAX_FOUND_BYTES = 4096
 const LONG_WAIT_MS = 500
-/** Each step of a lead costs a run of the function. Processes that take turns at a key lead by whole rounds, and win without that work. */
-const MAX_CHEAP_STEPS = 8
 
 type RunFunction = (waiting: WaitingUpdate, seen: readonly Seen[]) => FunctionRun
 
@@ -98,11 +96,6 @@ export class Round implements RoundControl {
     if (this.#hasLostKey) await this.#backOff(clock.now() - startMs)
   }
 
-  get #hasWaitedLong(): boolean {
-    const { madeMs, update } = this.#first
-    return this.#environment.clock.now() - madeMs > Math.min(LONG_WAIT_MS, update.budget.totalMs / 4)
-  }
-
   get #followsRivals(): boolean {
     if (this.#isOver || !this.#limits.lead.hasRival || !this.#environment.commands.order.checksDependencies()) return false
     const { update } = this.#first
@@ -112,7 +105,7 @@ export class Round implements RoundControl {
   /** Predicts what other processes will have written, by running the first function once for each step of their lead (rival-lead.ts). */
   async #assumeLead(): Promise<void> {
     const [first, lead] = [this.#first, this.#limits.lead.usual]
-    if (lead === null || !this.#limits.mayPredict || (lead.steps > MAX_CHEAP_STEPS && !this.#hasWaitedLong)) return
+    if (lead === null || !this.#limits.mayPredict) return
     const { update } = first
     for (let step = 0; step < Math.max(1, lead.steps); step++) {
       const run = await this.#usableRun(first)
@@ -146,8 +139,8 @@ export class Round implements RoundControl {
    * waited long and knows its rivals' lead: its next round may well win, and long pauses would let its line grow without end.
    */
   async #backOff(roundMs: number): Promise<void> {
-    const { conflicts, ticket, update } = this.#first
-    const isShort = conflicts === 1 || (this.#limits.lead.isKnown && this.#hasWaitedLong)
+    const { conflicts, ticket, update, madeMs } = this.#first
+    const isShort = conflicts === 1 || (this.#limits.lead.isKnown && this.#environment.clock.now() - madeMs > LONG_WAIT_MS)
     if (conflicts > 1) this.#environment.commands.order.keepsLosing(ticket)
     // An update whose budget ends meanwhile fails by itself.
     await update.budget.backOff(this.#writes, isShort ? roundMs : undefined).catch(() => undefined)
