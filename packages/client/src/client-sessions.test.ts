@@ -277,6 +277,32 @@ describe('a full disk', () => {
     expect(entry?.text()).toBe('2')
   })
 
+  it.each(['get', 'delete'] as const)('fails no put for a %s during a transfer, if its last put failed long ago', async (kind) => {
+    const { cluster, client } = await filled(7, Infinity)
+    await expect(cluster.settle(Promise.all([client.put('new', '1'), client.get('new')]))).rejects.toMatchObject({ code: 'NO_SPACE' })
+    await cluster.clock.advanceAsync(15_000)
+    const untilMs = cluster.clock.now() + 1000
+    cluster.member('a:1').script = (request) => (/put/.test(kindOf(request)) && cluster.clock.now() < untilMs ? { refuse } : 'serve')
+    await cluster.settle(Promise.all([client.put('new', '2'), client.put('old', '2'), client[kind]('old')]))
+    expect(cluster.value('new')).toBe('2')
+  })
+
+  it.each([
+    { returned: undefined, updates: 1, expected: 'ok' },
+    { returned: undefined, updates: 3, expected: 'ok' },
+    { returned: 'w', updates: 3, expected: 'NO_SPACE' },
+  ])('fails a put for a read behind updates of another key only if they write: %o', async ({ returned, updates, expected }) => {
+    const { cluster, client } = await filled(7, 6000)
+    const put = client.put('new', 'v').then(
+      () => 'ok',
+      (error: BalsaError) => error.code,
+    )
+    await cluster.clock.advanceAsync(3000)
+    const updated = Promise.allSettled(Array.from({ length: updates }, () => client.update('old', () => returned)))
+    const [code, entry] = await cluster.settle(Promise.all([put, client.get('old'), updated]))
+    expect([code, entry?.text()]).toEqual([expected, 'v'])
+  })
+
   it('keeps retrying an update if only puts wait for it', async () => {
     const { cluster, client } = await filled(7, 6000)
     await cluster.settle(Promise.all([client.update('new', () => '1'), client.put('new', '2')]))

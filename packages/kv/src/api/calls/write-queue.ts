@@ -30,6 +30,8 @@ import type { SessionKeeper } from './session-keeper.js'
 const RETRIES_PER_RESULT = 2
 /** How long NO_SPACE must persist before writes are failed. It outlasts any retry delay, and a handover by a leader whose disk is full. */
 const FULL_DISK_GRACE_MS = 2000
+/** After this long without a refusal, the disk may have been freed, so the next refusal gets its grace again. */
+const FULL_DISK_MEMORY_MS = 10_000
 
 /** The stages of a write, each with those that can follow it. Any write returns to `waiting` when it settles or its session expires. */
 const NEXT_STAGES: Readonly<Record<Stage, readonly Stage[]>> = {
@@ -229,8 +231,9 @@ export class WriteQueue {
 
   #diskIsFull(refusal: BalsaError): void {
     const nowMs = this.#environment.clock.now()
-    if (this.#fullDisk === null || nowMs - this.#fullDisk.heardMs > FULL_DISK_GRACE_MS)
-      this.#fullDisk = { sinceMs: nowMs, heardMs: nowMs, refusal }
+    const quietMs = nowMs - (this.#fullDisk?.heardMs ?? -Infinity)
+    if (quietMs > FULL_DISK_MEMORY_MS) this.#staysFull = false
+    if (this.#fullDisk === null || quietMs > FULL_DISK_GRACE_MS) this.#fullDisk = { sinceMs: nowMs, heardMs: nowMs, refusal }
     this.#fullDisk.heardMs = nowMs
     this.#staysFull ||= nowMs - this.#fullDisk.sinceMs >= FULL_DISK_GRACE_MS
   }
@@ -314,7 +317,12 @@ const blocksRead = ({ ticket }: Call): boolean => [...(ticket?.blocked ?? [])].s
 /** Whether a held call is a delete, or a read that waits for a call which has yet to pass through the queue. */
 function awaitsAllWrites({ ticket, hasFallback }: Call): boolean {
   const draft = ticket?.held?.draft
-  return draft === undefined ? ticket?.blocker?.phase !== 'sent' : hasFallback || !addsData(draft)
+  if (draft !== undefined) return hasFallback || !addsData(draft)
+  let writer = ticket?.blocker ?? null
+  if (writer?.phase === 'sent') return false
+  // An update's function may return nothing, so the update counts only once it has made its write.
+  while (writer?.kind === 'update' && writer.link === null) writer = writer.blocker
+  return writer !== null
 }
 
 const isRetrying = (stage: Stage): boolean => stage !== 'waiting' && stage !== 'sent'
