@@ -17,22 +17,31 @@ it.each([
   ["BALSA_SECRET=a\nHELP='\nBALSA_SECRET=b\n'", 'a'],
   ['# A="\nB=it\'s\nBALSA_SECRET=a\nC=its\'\n# "', 'a'],
   ['DIR="C:\\data\\"\nBALSA_SECRET=a\nB="b"', 'a'],
+  ['DIR="C:\\data\\"\nBALSA_SECRET="YQ=="', 'YQ=='],
+  ['BALSA_SECRET=a\t', 'a'],
   ['BALSA_SECRET=a\nBALSA_SECRET: b\nA="x" BALSA_SECRET=c', 'a'],
 ])('reads the secret in %j', (text, secret) => {
-  expect(secretInDotenv(Buffer.from(text, 'latin1'))).toBe(secret)
+  expect(secretInDotenv(Buffer.from(text, 'latin1'), expect.unreachable)).toBe(secret)
 })
 
-it.each(['hid$den', '"hid$den"', 'hid#den', 'hidden\t# comment', 'hidé', '"hid" BALSA_SECRET=den', '"hidden', 'hid\\den', '', '""'])(
+it.each(['hid$den', '"hid$den"', 'hid#den', 'hidé', '"hid" BALSA_SECRET=den', '"hidden', 'hid\\den', '', '""'])(
   'refuses %j by its line, without quoting it',
   (value) => {
-    const read = () => secretInDotenv(Buffer.from(`A=1\nBALSA_SECRET=${value}\n`, 'latin1'))
+    const read = () => secretInDotenv(Buffer.from(`A=1\nBALSA_SECRET=${value}\n`, 'latin1'), expect.unreachable)
     expect(read).toThrow(/^line 2: /)
     expect(read).not.toThrow(/hid/)
   },
 )
 
+it('reads a tab before a comment as Node.js does, and warns that Compose differs', () => {
+  const warnings: string[] = []
+  expect(secretInDotenv(Buffer.from('A=1\nBALSA_SECRET=hidden\t# hidden too'), (text) => warnings.push(text))).toBe('hidden')
+  expect(warnings).toEqual([expect.stringMatching(/^line 2: .*Compose/)])
+  expect(warnings.join()).not.toContain('hidden')
+})
+
 it.each(['utf8', 'utf16le'] as const)('reads %s with a byte order mark', (encoding) => {
-  expect(secretInDotenv(Buffer.from('\ufeffBALSA_SECRET=clé\r\n', encoding))).toBe('clé')
+  expect(secretInDotenv(Buffer.from('\ufeffBALSA_SECRET=clé\r\n', encoding), expect.unreachable)).toBe('clé')
 })
 
 it('sends nothing if --dotenv has no usable secret, even with one in the environment', async () => {

@@ -15,14 +15,14 @@ const EXPORT = `${BLANK}*(?:export${BLANK}+)?`
  * quote that is not closed in that way ends with its line, as it does for dotenv.
  */
 const STATEMENT = new RegExp(
-  `${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${QUOTED})(?=${BLANK}*(?:#|\\n|$)|${EXPORT}${NAME}=)|[^\\n]*)|[^\\n]+`,
+  `${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${QUOTED})(?=${BLANK}*(?:#|\\n|$)|${BLANK}${EXPORT}${NAME}=)|[^\\n]*)|[^\\n]+`,
   'gu',
 )
-/** The forms that Compose, dotenv and Node.js read alike. Outside single quotes they differ on `$`, `\`, `#` and a tab before `#`. */
-const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]*)?(?:(?<= )#.*)?)$/
+/** A value and its comment. Outside single quotes, Compose, dotenv and Node.js differ on `$`, `\` and `#`. */
+const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]*)?(?:(?<=\s)#.*)?)$/
 
 /** Returns the value of the last BALSA_SECRET. Throws an Error that never quotes the file, since it holds secrets. */
-export function secretInDotenv(bytes: Buffer): string {
+export function secretInDotenv(bytes: Buffer, warn: (message: string) => void): string {
   // Other lines may be in an encoding such as Latin-1. Text in UTF-16 has NUL bytes.
   const isLossy = !isUtf8(bytes) && !bytes.includes(0)
   const text = decodeText(isLossy ? Buffer.from(bytes.toString()) : bytes, 'the file')
@@ -38,5 +38,7 @@ export function secretInDotenv(bytes: Buffer): string {
   const secret = value[1] ?? value[2] ?? value[3]?.trim() ?? ''
   if (secret === '') throw refusal('BALSA_SECRET is empty')
   if (isLossy && secret.includes('\ufffd')) throw refusal('BALSA_SECRET is not UTF-8 text; save the file as UTF-8')
+  if (/[^\S ]$/.test(value[3] ?? '') && value[0].includes('#'))
+    warn(`line ${before.length}: ignoring the comment, which Docker Compose takes as part of the secret unless a space precedes it`)
   return secret
 }

@@ -50,7 +50,12 @@ export interface CommonOptions {
   /** Set if the only endpoint is a data directory. */
   readonly directory?: DirectoryAccess | undefined
   /** Set if the endpoints are peer ports. A file has not been read yet, and takes precedence over the variable. */
-  readonly secret?: { readonly file: string | undefined; readonly dotenv?: string | undefined; readonly variable: string | undefined }
+  readonly secret?: {
+    readonly file: string | undefined
+    readonly dotenv?: string | undefined
+    readonly variable: string | undefined
+    readonly warn: (message: string) => void
+  }
 }
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379'
@@ -93,7 +98,8 @@ function addressOptions(flags: CommonFlags, io: Io): Omit<CommonOptions, 'output
     if ((flags.user ?? cacert ?? cert ?? key) !== undefined || endpoints.some(isSecure))
       throw new UsageError('a peer port takes only the secret, which gives all rights: omit --user, https:// and certificates')
     if (flags.secretFile !== undefined && flags.dotenv !== undefined) throw new UsageError('pass --secret-file or --dotenv, not both')
-    const secret = { file: flags.secretFile, dotenv: flags.dotenv, variable: variable(io, 'BALSA_SECRET') }
+    const warn = (message: string): void => io.err(`balsactl: --dotenv: ${message}\n`)
+    const secret = { file: flags.secretFile, dotenv: flags.dotenv, variable: variable(io, 'BALSA_SECRET'), warn }
     return { endpoints, secure: false, login: null, tls, secret }
   }
   const login = readLogin(flags.user, io)

@@ -44,8 +44,8 @@ export function memberTls({
   return secure ? read : null
 }
 
-function readSecret({ file, dotenv, variable }: NonNullable<CommonOptions['secret']>): DialOptions {
-  if (dotenv !== undefined) return dialWith(`--dotenv ${dotenv}`, () => secretInDotenv(readFileSync(dotenv)))
+function readSecret({ file, dotenv, variable, warn }: NonNullable<CommonOptions['secret']>): DialOptions {
+  if (dotenv !== undefined) return dialWith(`--dotenv ${dotenv}`, () => secretInDotenv(readFileSync(dotenv), warn))
   if (file !== undefined) return dialWith('--secret-file', () => readTextFileSync(file).trim())
   if (variable) return dialWith('BALSA_SECRET', () => variable)
   throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file, or --dotenv .env")
