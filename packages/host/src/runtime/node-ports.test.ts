@@ -30,6 +30,11 @@ describe('NodeClock', () => {
     expect(called).toEqual([])
   })
 
+  it('lets a Proxy bind its hidden methods', () => {
+    const clock = new Proxy(new NodeClock(), { get: (target, name) => Reflect.get(target, name).bind(target) })
+    expect(Object.getOwnPropertySymbols(clock).map((name) => typeof Reflect.get(clock, name))).toEqual(['function', 'function'])
+  })
+
   it('keeps the event loop from sleeping during stayAwake', async () => {
     const clock = new NodeClock()
     const sleptDuring = async (pause: () => Promise<void>): Promise<number> => {

@@ -2,7 +2,7 @@ import { BalsaError, messageOf } from '../base/errors.js'
 import { NumberMap } from '../base/number-map.js'
 import type { Clock, Random } from '../ports/clock.js'
 import { encodeSessionCommand } from './sessions/session-format.js'
-import type { SessionOutcome } from './sessions/session-table.js'
+import type { Applied, SessionOutcome } from './sessions/session-table.js'
 import { newStreamId } from '../wire/replica-messages.js'
 import { AttemptOrder } from './attempt-order.js'
 import type { ProposeOptions } from './calls.js'
@@ -21,7 +21,6 @@ interface Parts<Result> {
 }
 
 type Attempt<Result> = Promise<Proposed<SessionOutcome<Result>>>
-type Applied<Result> = Exclude<SessionOutcome<Result>, 'forgotten'>
 
 interface Call {
   readonly sequence: number

@@ -25,7 +25,7 @@ export interface ResultCodec<Result> {
 }
 
 /** The log position and result of an applied command. `result` is missing if a snapshot could not encode it. */
-type Applied<Result> =
+export type Applied<Result> =
   | { readonly index: LogIndex; readonly term: Term }
   | { readonly index: LogIndex; readonly term: Term; readonly result: Result }
 
