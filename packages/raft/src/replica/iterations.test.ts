@@ -3,11 +3,11 @@ import { ManualClock } from '../testing/memory/manual-clock.js'
 import { BEFORE_INPUT, Iterations } from './iterations.js'
 import { TestReplicas } from './replicas.test-support.js'
 
-function setUp() {
+function setUp(role: 'leader' | 'follower' = 'leader') {
   const early: (() => void)[] = []
   const clock = Object.assign(new ManualClock(), { [BEFORE_INPUT]: (callback: () => void) => void early.push(callback) })
   const seen: string[] = []
-  const iterations = new Iterations(clock, { deadlineMs: () => 100 }, () => seen.push('iteration'))
+  const iterations = new Iterations(clock, { role, deadlineMs: () => 100 }, () => seen.push('iteration'))
   return { clock, seen, iterations, runEarly: () => early.shift()?.(), arrive: () => clock.defer(() => seen.push('message')) }
 }
 
@@ -37,6 +37,19 @@ it.each([
   arrive()
   clock.runDue()
   expect(seen).toEqual(expected)
+})
+
+it.each([
+  { role: 'follower', blockedMs: 99, expected: ['iteration', 'message'] },
+  { role: 'follower', blockedMs: 100, expected: ['message', 'iteration'] },
+  { role: 'leader', blockedMs: 100, expected: ['iteration', 'message'] },
+] as const)("after another replica's caller blocked, an election waits for input, and a heartbeat does not: %o", (given) => {
+  const { clock, seen, iterations, arrive } = setUp(given.role)
+  clock.advance(given.blockedMs)
+  iterations.schedule()
+  arrive()
+  clock.runDue()
+  expect(seen).toEqual(given.expected)
 })
 
 it.each([true, false])('a replica handles the round of a single read early only with busyPolling (%s)', async (busyPolling) => {

@@ -1,19 +1,22 @@
 import type { Clock } from '../ports/clock.js'
+import type { ConsensusCore } from './consensus-core.js'
 
 /** The method of a host's clock that runs a callback before it delivers further input. A clock need not have it. */
 export const BEFORE_INPUT: unique symbol = Symbol('before input')
 
 type HostClock = Clock & { [BEFORE_INPUT]?(callback: () => void): void }
+type Core = Pick<ConsensusCore, 'deadlineMs' | 'role'>
 
 /** Schedules the driver's iterations, one at a time. No timeout may fire before the messages that arrived during a pause are delivered. */
 export class Iterations {
   readonly #clock: HostClock
-  readonly #core: { deadlineMs(): number }
+  readonly #core: Core
   readonly #iterate: () => void
   #isScheduled = false
-  #wasEarly = false
+  /** Whether a caller that an early iteration resumed may have blocked the process since the host last looked for input. */
+  #mayHaveInput = false
 
-  constructor(clock: HostClock, core: { deadlineMs(): number }, iterate: () => void) {
+  constructor(clock: HostClock, core: Core, iterate: () => void) {
     this.#clock = clock
     this.#core = core
     this.#iterate = iterate
@@ -23,6 +26,8 @@ export class Iterations {
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
+    // The caller may be that of another replica. A leader does not wait for it: in a busy process, that would halve its rate of heartbeats.
+    this.#mayHaveInput ||= this.#clock[BEFORE_INPUT] !== undefined && this.#core.role !== 'leader'
     this.#clock.defer(this.#runDeferred)
   }
 
@@ -34,15 +39,14 @@ export class Iterations {
   }
 
   readonly #runEarly = (): void => {
-    this.#wasEarly = true
+    this.#mayHaveInput = true
     this.#run(true)
   }
 
-  /** A caller that an early iteration has resumed may have blocked the process since the host last looked for input. */
   readonly #runDeferred = (): void => {
-    const wasEarly = this.#wasEarly
-    this.#wasEarly = false
-    this.#run(wasEarly)
+    const mayHaveInput = this.#mayHaveInput
+    this.#mayHaveInput = false
+    this.#run(mayHaveInput)
   }
 
   #run(mayHaveInput: boolean): void {
