@@ -18,6 +18,8 @@ it.each([
   ['# A="\nB=it\'s\nBALSA_SECRET=a\nC=its\'\n# "', 'a'],
   ['DIR="C:\\data\\"\nBALSA_SECRET=a\nB="b"', 'a'],
   ['DIR="C:\\data\\"\nBALSA_SECRET="YQ=="', 'YQ=='],
+  ['DIR="C:\\data\\"\nBALSA_SECRET="a"#comment\nCOLOR="#fff"', 'a'],
+  ['DIR="C:\\data\\"\nBALSA_SECRET=a\nCOLOR="#fff"', 'a'],
   ['BALSA_SECRET=a\t', 'a'],
   ['BALSA_SECRET=a\nBALSA_SECRET: b\nA="x" BALSA_SECRET=c', 'a'],
 ])('reads the secret in %j', (text, secret) => {

@@ -15,7 +15,7 @@ const EXPORT = `${BLANK}*(?:export${BLANK}+)?`
  * quote that is not closed in that way ends with its line, as it does for dotenv.
  */
 const STATEMENT = new RegExp(
-  `${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${QUOTED})(?=${BLANK}*(?:#|\\n|$)|${BLANK}${EXPORT}${NAME}=)|[^\\n]*)|[^\\n]+`,
+  `${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${QUOTED})(?=${BLANK}+#|${BLANK}*(?:\\n|$)|${BLANK}${EXPORT}${NAME}=)|[^\\n]*)|[^\\n]+`,
   'gu',
 )
 /** A value and its comment. Outside single quotes, Compose, dotenv and Node.js differ on `$`, `\` and `#`. */
