@@ -33,9 +33,10 @@ export function pack(value: unknown, exact?: ExactValue[], path: Path = []): unk
   if (typeof value !== 'object' || value === null) return value
   if (ArrayBuffer.isView(value)) return BINARY + Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
   if (types.isAnyArrayBuffer(value)) return pack(new Uint8Array(value))
-  if (value instanceof Date && !Number.isNaN(value.getTime())) exact?.push([[...path], value.getTime()])
   const { toJSON } = value as { toJSON?: () => unknown }
   const json = typeof toJSON === 'function' ? toJSON.call(value) : value
+  // The reader makes a plain Date, which would lose the format of a subclass.
+  if (value instanceof Date && json !== null && json === new Date(value).toJSON()) exact?.push([[...path], value.getTime()])
   if (json !== value) return pack(json, exact, path)
   return mapValues(value, (inner, name) => {
     path.push(name)
