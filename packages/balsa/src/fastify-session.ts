@@ -46,11 +46,20 @@ const hasEnded = (session: StoredSession): boolean => hasOriginalMaxAge(session)
 
 const startOf = (generation: string): string => `{"__fastifySessionMetadata":{"generation":${JSON.stringify(generation)}`
 
-/** The plugin keeps a session's request under a symbol that it does not export. */
-function requestOf(session: StoredSession): IncomingMessage | undefined {
-  const key = Object.getOwnPropertySymbols(session).find(({ description }) => description === 'request')
-  return key && (Reflect.get(session, key) as { raw?: IncomingMessage } | undefined)?.raw
+interface PluginRequest {
+  readonly raw?: IncomingMessage
+  readonly sessionStore?: Partial<FastifySessionStore>
 }
+
+/** The plugin keeps a session's request under a symbol that it does not export. */
+function requestOf(session: StoredSession): PluginRequest | undefined {
+  const key = Object.getOwnPropertySymbols(session).find(({ description }) => description === 'request')
+  return key && (Reflect.get(session, key) as PluginRequest | undefined)
+}
+
+/** Whether the plugin's saves pass through a subclass or a wrapper of the application. */
+const isWrapped = (request: PluginRequest | undefined): boolean =>
+  (['set', 'compareAndSet'] as const).some((name) => request?.sessionStore?.[name] !== FastifySessionStore.prototype[name])
 
 /**
  * A store for @fastify/session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
@@ -86,14 +95,14 @@ export class FastifySessionStore {
     // Versions without generations save a request's session with `set` even while its `destroy()` is pending, which would undo the logout.
     const mayRevive = 'encryptedSessionId' in session && !('__fastifySessionMetadata' in session)
     const write = (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#save(id, this.#linked(session)).then(() => undefined)
-    holdResponse(requestOf(session), write)
+    holdResponse(requestOf(session)?.raw, write)
     return this.#sessions.settleWrite(write, callback)
   }
 
   /** Like `set`, but a write fails with the code ENOENT if another request has destroyed or regenerated the session. */
   compareAndSet(id: string, generation: string, session: StoredSession, callback?: Callback): Promise<void> {
     const write = this.#compareAndSet(id, generation, this.#linked(session))
-    holdResponse(requestOf(session), write)
+    holdResponse(requestOf(session)?.raw, write)
     return settle(write, callback)
   }
 
@@ -109,7 +118,8 @@ export class FastifySessionStore {
   }
 
   #save(id: string, session: StoredSession, condition?: SaveCondition): Promise<boolean> {
-    return this.#sessions.save(id, session, () => isSavedByPlugin(session, this, requestOf(session)), condition)
+    const request = requestOf(session)
+    return this.#sessions.save(id, session, () => isSavedByPlugin(session, this, request?.raw, isWrapped(request)), condition)
   }
 
   #linked(session: StoredSession & { readonly __balsa?: unknown }): StoredSession {

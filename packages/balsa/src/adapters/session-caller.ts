@@ -8,32 +8,34 @@ const PLUGIN_HOOKS = /\/node_modules\/@fastify\/session\/(?:index|lib\/fastifySe
 /** Reaches `session.save` through a few wrappers of the store. */
 const FRAMES_TO_SAVE = 12
 
-/** For each watched request, whether its `response.end` is running and has not called the store yet. */
-const ending = new WeakMap<IncomingMessage, boolean>()
+/** For each watched request, its response from the first `response.end` until the next call of the store, and otherwise null. */
+const ending = new WeakMap<IncomingMessage, ServerResponse | null>()
 
 /** Wraps the `response.end` that express-session has installed. */
 export function watchEnd(request: IncomingMessage & { readonly res?: ServerResponse | undefined }): void {
   const response = ending.has(request) ? undefined : (responseOf(request) ?? request.res)
   if (typeof response?.end !== 'function') return
   const end = response.end.bind(response)
-  ending.set(request, false)
+  let isFirst = true
+  ending.set(request, null)
   response.end = (...given: unknown[]) => {
-    ending.set(request, true)
-    try {
-      return Reflect.apply(end, response, given) as ServerResponse
-    } finally {
-      ending.set(request, false)
-    }
+    if (isFirst) ending.set(request, response)
+    isFirst = false
+    return Reflect.apply(end, response, given) as ServerResponse
   }
 }
 
-/** Records a call of the store, and returns whether express-session has made it: its call is the first inside `response.end`. */
+/**
+ * Records a call of the store, and returns whether express-session has made it. Its call is the first after `response.end`, and the
+ * response ends only after that call. A wrapper of the store can delay it.
+ */
 export function takeEndCall(request: IncomingMessage | undefined): boolean {
   if (typeof request !== 'object' || request === null) return false
   watchEnd(request)
-  if (ending.get(request) !== true) return false
-  ending.set(request, false)
-  return true
+  const response = ending.get(request)
+  if (!response) return false
+  ending.set(request, null)
+  return !response.writableEnded
 }
 
 /** Returns the files of the calls that have led to `callee`, nearest first, or none if it is not running. */
@@ -55,12 +57,13 @@ function callersOf(callee: unknown, count: number): string[] {
 
 /**
  * A store cannot reach Fastify's reply, so only the call stack shows who saves. Early versions of the plugin call the store's `set`
- * directly. In a bundle the stack shows nothing, and any save before the response counts as the plugin's, so that none undoes a logout.
+ * directly. The stack shows nothing in a bundle, or after a wrapper of the store has awaited. Any save before the response then counts as
+ * the plugin's, so that none undoes a logout.
  */
-export function isSavedByPlugin(session: object, store: object, request: IncomingMessage | undefined): boolean {
+export function isSavedByPlugin(session: object, store: object, request: IncomingMessage | undefined, isWrapped: boolean): boolean {
   const [caller] = callersOf(Reflect.get(session, 'save'), 1)
   if (PLUGIN_HOOKS.test(caller ?? callersOf(Reflect.get(store, 'set'), 1)[0] ?? '')) return true
-  const isBundled = caller !== undefined && !callersOf(isSavedByPlugin, FRAMES_TO_SAVE).some((file) => PLUGIN.test(file))
-  if (!isBundled || request === undefined) return false
+  const isHidden = caller === undefined ? isWrapped : !callersOf(isSavedByPlugin, FRAMES_TO_SAVE).some((file) => PLUGIN.test(file))
+  if (!isHidden || request === undefined) return false
   return responseOf(request)?.headersSent === false
 }

@@ -32,13 +32,22 @@ interface Setup {
   readonly cookie?: { maxAge?: number; expires?: Date }
   readonly options?: ExpressSessionStoreOptions
   readonly rolling?: boolean
+  /** Whether the application's store awaits something before it passes a save on. */
+  readonly delaysSaves?: boolean
+}
+
+function delaySaves(adapter: object): void {
+  for (const name of ['set', 'compareAndSet'].filter((method) => method in adapter)) {
+    const save = Reflect.get(adapter, name).bind(adapter)
+    Reflect.set(adapter, name, (...given: unknown[]) => nextIteration().then(() => save(...given)))
+  }
 }
 
 const call = (session: TestSession, method: 'save' | 'destroy' | 'regenerate'): Promise<void> =>
   new Promise((done) => void session[method](done))
 
 /** One user's browser, and a site on a clock that moves only with `pass`. */
-async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options, rolling = true }: Setup) {
+async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options, rolling = true, delaysSaves = false }: Setup) {
   const store = await openStore()
   const [startMs, realNow] = [Date.now(), performance.now()]
   let [passedMs, sentCookie] = [0, '']
@@ -57,14 +66,16 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
     return user
   }
   const common = { secret, rolling, saveUninitialized: false, cookie: { ...settings, secure: false } }
+  const adapter = library === 'Fastify' ? new FastifySessionStore(store, options) : new ExpressSessionStore(store, options)
+  if (delaysSaves) delaySaves(adapter)
   let server
-  if (library === 'Fastify') {
+  if (adapter instanceof FastifySessionStore) {
     const app = fastify().register(cookie)
-    await app.register(fastifySession, { ...common, store: new FastifySessionStore(store, options) })
+    await app.register(fastifySession, { ...common, store: adapter })
     await app.get('/', handle).ready()
     server = app.server
   } else {
-    const sessions = expressSession({ ...common, resave: library !== 'Express', store: new ExpressSessionStore(store, options) })
+    const sessions = expressSession({ ...common, resave: library !== 'Express', store: adapter })
     server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.end(user))))
   }
   const url = await listen(server)
@@ -391,4 +402,33 @@ it.each(['Express', 'Fastify'] as const)('%s keeps a session that would end minu
   await site.logIn()
   await site.pass(2.5 * MINUTE_MS)
   expect([await site.visit(() => site.wait(3 * MINUTE_MS)), await site.visit()]).toEqual(['ann', 'ann'])
+})
+
+describe.each(['Express with resave', 'Fastify'] as const)('%s, through a store that awaits before it saves', (library) => {
+  it('neither writes an unchanged session, nor undoes a change or a logout', async () => {
+    const site = await siteOf({ library, delaysSaves: true })
+    await site.logIn()
+    expect(await site.entriesOf(() => site.visit())).toBe(0)
+    await site.visit(() => site.logIn('bob'))
+    expect(await site.visit()).toBe('bob')
+    await site.visit(() => site.visit((session) => call(session, 'destroy')))
+    expect(await site.visit()).toBe('nobody')
+  })
+})
+
+it("writes an Express application's own save through a store that awaits", async () => {
+  const site = await siteOf({ library: 'Express with resave', delaysSaves: true })
+  await site.logIn()
+  await site.visit((session) => site.logIn('bob').then(() => call(session, 'save')))
+  expect(await site.visit()).toBe('ann')
+})
+
+it("writes a session that a Fastify application passes to the store's set", async () => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  await site.visit(async (session, request) => {
+    await site.logIn('bob')
+    await Reflect.get(request, 'sessionStore').set(Reflect.get(session, 'sessionId'), session)
+  })
+  expect(await site.visit()).toBe('ann')
 })
