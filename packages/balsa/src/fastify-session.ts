@@ -57,10 +57,6 @@ function requestOf(session: StoredSession): PluginRequest | undefined {
   return key && (Reflect.get(session, key) as PluginRequest | undefined)
 }
 
-/** Whether the plugin's saves pass through a subclass or a wrapper of the application. */
-const isWrapped = (request: PluginRequest | undefined): boolean =>
-  (['set', 'compareAndSet'] as const).some((name) => request?.sessionStore?.[name] !== FastifySessionStore.prototype[name])
-
 /**
  * A store for @fastify/session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
  * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
@@ -135,4 +131,12 @@ export class FastifySessionStore {
     if (await (this.#destroying.get(id)?.then(() => false) ?? this.#save(id, session, condition))) return
     throw Object.assign(new Error('the session has been destroyed or regenerated'), { code: 'ENOENT' })
   }
+}
+
+/** The methods that save, before any instrumentation replaces them. */
+const OWN_SAVES = (['set', 'compareAndSet'] as const).map((name) => [name, FastifySessionStore.prototype[name]] as const)
+
+/** Whether the plugin's saves pass through a subclass or a wrapper of the application. */
+function isWrapped(request: PluginRequest | undefined): boolean {
+  return OWN_SAVES.some(([name, method]) => request?.sessionStore?.[name] !== method)
 }

@@ -65,5 +65,7 @@ export function isSavedByPlugin(session: object, store: object, request: Incomin
   if (PLUGIN_HOOKS.test(caller ?? callersOf(Reflect.get(store, 'set'), 1)[0] ?? '')) return true
   const isHidden = caller === undefined ? isWrapped : !callersOf(isSavedByPlugin, FRAMES_TO_SAVE).some((file) => PLUGIN.test(file))
   if (!isHidden || request === undefined) return false
-  return responseOf(request)?.headersSent === false
+  const response = responseOf(request)
+  // Neither a WebSocket nor a request of `fastify.inject` has a known response.
+  return response === undefined ? request.headers.upgrade === undefined : !response.headersSent
 }

@@ -432,3 +432,16 @@ it("writes a session that a Fastify application passes to the store's set", asyn
   })
   expect(await site.visit()).toBe('ann')
 })
+
+it('writes no unchanged session in fastify.inject through a store that awaits', async () => {
+  const store = await openStore()
+  const adapter = new FastifySessionStore(store)
+  delaySaves(adapter)
+  const app = fastify().register(cookie)
+  await app.register(fastifySession, { secret, store: adapter, cookie: { secure: false, maxAge: DAY_MS } })
+  app.get('/', () => 'page')
+  const { cookies } = await app.inject('/')
+  const before = await store.range({ prefix: 'sessions/' })
+  await app.inject({ url: '/', cookies: Object.fromEntries(cookies.map(({ name, value }) => [name, value])) })
+  expect(await store.range({ prefix: 'sessions/' })).toMatchObject({ count: 1, revision: before.revision })
+})
