@@ -14,14 +14,14 @@ import { clusterVersionOf, releasedBuild, releasesSince } from './released-build
 const LIMIT = { timeout: 240_000 }
 const IDS = ['a', 'b', 'c']
 const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
+/** The newest cluster version with a rule for `replicate`. An upgraded cluster need not go beyond it. */
+const SCHEMA_VERSION = 6
 const LATER = releasesSince('0.3.0').map((name) => ({
-  version: clusterVersionOf(name),
+  version: Math.min(clusterVersionOf(name), SCHEMA_VERSION),
   name,
   release: pathToFileURL(releasedBuild(name).index).href,
 }))
 const NEW = 'balsa'
-/** The newest cluster version with a rule for `replicate`. An upgraded cluster need not go beyond it. */
-const SCHEMA_VERSION = 6
 
 /** An application that keeps sending counted commands in the background, and runs the call named on each line of its input. */
 const PROGRAM = `
