@@ -16,10 +16,10 @@ it.each([
   ['BALSA_SECRET=a\nHELP="say \\"\nBALSA_SECRET=b\n" # comment', 'a'],
   ["BALSA_SECRET=a\nHELP='\nBALSA_SECRET=b\n'", 'a'],
   ['# A="\nB=it\'s\nBALSA_SECRET=a\nC=its\'\n# "', 'a'],
-  ['DIR="C:\\data\\"\nBALSA_SECRET=a\nB="b"', 'a'],
-  ['DIR="C:\\data\\"\nBALSA_SECRET="YQ=="', 'YQ=='],
-  ['DIR="C:\\data\\"\nBALSA_SECRET="a"#comment\nCOLOR="#fff"', 'a'],
-  ['DIR="C:\\data\\"\nBALSA_SECRET=a\nCOLOR="#fff"', 'a'],
+  ['BALSA_SECRET=a\nHELP="\nBALSA_SECRET=b\n"#comment', 'a'],
+  ["BALSA_SECRET=a\nHELP='\nBALSA_SECRET=b\n'#comment", 'a'],
+  ['BALSA_SECRET="a"#comment\nDIR="C:\\data\\"\nCOLOR="#fff"', 'a'],
+  ['DIR="C:\\data"\nBALSA_SECRET=a\nCOLOR="#fff"', 'a'],
   ['BALSA_SECRET=a\t', 'a'],
   ['BALSA_SECRET=a\nBALSA_SECRET: b\nA="x" BALSA_SECRET=c', 'a'],
 ])('reads the secret in %j', (text, secret) => {
@@ -38,6 +38,20 @@ it.each(['hid$den', '"hid$den"', 'hid#den', 'hidé', '"hid" BALSA_SECRET=den', '
 it('reads a tab before a comment as Node.js does, and warns that Compose differs', () => {
   const warnings: string[] = []
   expect(secretInDotenv(Buffer.from('A=1\nBALSA_SECRET=hidden\t# hidden too'), (text) => warnings.push(text))).toBe('hidden')
+  expect(warnings).toEqual([expect.stringMatching(/^line 2: .*Compose/)])
+  expect(warnings.join()).not.toContain('hidden')
+})
+
+it.each([
+  ['DIR="C:\\data\\"\nBALSA_SECRET=hidden\nB="b"', 'hidden'],
+  ['DIR="C:\\data\\"\nBALSA_SECRET="hidden=="', 'hidden=='],
+  ['DIR="C:\\data\\"\nBALSA_SECRET="hidden"#comment\nCOLOR="#fff"', 'hidden'],
+  ['DIR="C:\\data\\"\nBALSA_SECRET=hidden\nCOLOR="#fff"', 'hidden'],
+  ['A="not closed\nBALSA_SECRET="hidden=="', 'hidden=='],
+  ['HELP="\nBALSA_SECRET=hidden\n"B=1', 'hidden'],
+])('reads the secret in %j, and warns that Compose takes it as part of another value', (text, secret) => {
+  const warnings: string[] = []
+  expect(secretInDotenv(Buffer.from(text), (warning) => warnings.push(warning))).toBe(secret)
   expect(warnings).toEqual([expect.stringMatching(/^line 2: .*Compose/)])
   expect(warnings.join()).not.toContain('hidden')
 })
