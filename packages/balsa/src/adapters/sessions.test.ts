@@ -34,6 +34,13 @@ interface Setup {
   readonly rolling?: boolean
   /** Whether the application's store awaits something before it passes a save on. */
   readonly delaysSaves?: boolean
+  /** Puts the application's own store in front of the Express adapter, and forwards these methods. */
+  readonly forwards?: readonly string[]
+}
+
+function forwarding(adapter: ExpressSessionStore, names: readonly string[]): expressSession.Store {
+  const methods = names.map((name) => [name, Reflect.get(adapter, name).bind(adapter)])
+  return Object.assign(Reflect.construct(expressSession.Store, []), Object.fromEntries(methods))
 }
 
 function delaySaves(adapter: object): void {
@@ -47,7 +54,7 @@ const call = (session: TestSession, method: 'save' | 'destroy' | 'regenerate'): 
   new Promise((done) => void session[method](done))
 
 /** One user's browser, and a site on a clock that moves only with `pass`. */
-async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options, rolling = true, delaysSaves = false }: Setup) {
+async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options, rolling = true, delaysSaves = false, forwards }: Setup) {
   const store = await openStore()
   const [startMs, realNow] = [Date.now(), performance.now()]
   let [passedMs, sentCookie] = [0, '']
@@ -75,7 +82,8 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
     await app.get('/', handle).ready()
     server = app.server
   } else {
-    const sessions = expressSession({ ...common, resave: library !== 'Express', store: adapter })
+    const wrapped = forwards === undefined ? adapter : forwarding(adapter, forwards)
+    const sessions = expressSession({ ...common, resave: library !== 'Express', store: wrapped })
     server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.end(user))))
   }
   const url = await listen(server)
@@ -421,6 +429,22 @@ it("writes an Express application's own save through a store that awaits", async
   await site.logIn()
   await site.visit((session) => site.logIn('bob').then(() => call(session, 'save')))
   expect(await site.visit()).toBe('ann')
+})
+
+it.each([
+  { library: 'Express', forwards: ['touch'] },
+  { library: 'Express with resave', forwards: ['touch', 'createSession'] },
+] as const)('$library undoes no logout through a wrapper that forwards $forwards', async ({ library, forwards }) => {
+  const site = await siteOf({ library, forwards: ['get', 'set', 'destroy', ...forwards] })
+  await site.logIn()
+  expect([await site.visit(() => site.visit((session) => call(session, 'destroy'))), await site.visit()]).toEqual(['ann', 'nobody'])
+})
+
+it('keeps a session through a slow request, if a wrapper has only the required methods and relies on resave', async () => {
+  const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: MINUTE_MS }, forwards: ['get', 'set', 'destroy'] })
+  await site.logIn()
+  await site.pass(58_000)
+  expect([await site.visit(() => site.wait(5000)), await site.visit()]).toEqual(['ann', 'ann'])
 })
 
 it("writes a session that a Fastify application passes to the store's set", async () => {
