@@ -20,6 +20,7 @@ it.each([
   ["BALSA_SECRET=a\nHELP='\nBALSA_SECRET=b\n'#comment", 'a'],
   ['BALSA_SECRET="a"#comment\nDIR="C:\\data\\"\nCOLOR="#fff"', 'a'],
   ['DIR="C:\\data"\nBALSA_SECRET=a\nCOLOR="#fff"', 'a'],
+  ['A=`x\nBALSA_SECRET=a\n# see `#12`', 'a'],
   ['BALSA_SECRET=a\t', 'a'],
   ['BALSA_SECRET=a\nBALSA_SECRET: b\nA="x" BALSA_SECRET=c', 'a'],
 ])('reads the secret in %j', (text, secret) => {
@@ -49,6 +50,7 @@ it.each([
   ['DIR="C:\\data\\"\nBALSA_SECRET=hidden\nCOLOR="#fff"', 'hidden'],
   ['A="not closed\nBALSA_SECRET="hidden=="', 'hidden=='],
   ['HELP="\nBALSA_SECRET=hidden\n"B=1', 'hidden'],
+  ['HELP="\nBALSA_SECRET=hidden\nC:\\data\\"', 'hidden'],
 ])('reads the secret in %j, and warns that Compose takes it as part of another value', (text, secret) => {
   const warnings: string[] = []
   expect(secretInDotenv(Buffer.from(text), (warning) => warnings.push(warning))).toBe(secret)

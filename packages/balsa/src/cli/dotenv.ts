@@ -10,7 +10,8 @@ const BLANK = /[^\S\n]/.source
 const NAME = /[\p{L}\p{N}_.[\]-]+/u.source
 const QUOTED = /"(?:\\[^]|[^"\\])*"|'(?:\\[^]|[^'\\])*'/.source
 /** Ends at the same quote whether or not a backslash escapes one. */
-const PLAINLY_QUOTED = /"[^"]*(?<!\\)"|'[^']*(?<!\\)'|`[^`]*`/.source
+const PLAINLY_QUOTED = /"[^"]*(?<!\\)"|'[^']*(?<!\\)'/.source
+const IN_BACKTICKS = /`[^`]*`/.source
 const EXPORT = `${BLANK}*(?:export${BLANK}+)?`
 const AFTER_VALUE = `${BLANK}+#|${BLANK}*(?:\\n|$)|${BLANK}${EXPORT}${NAME}=`
 
@@ -18,9 +19,10 @@ const AFTER_VALUE = `${BLANK}+#|${BLANK}*(?:\\n|$)|${BLANK}${EXPORT}${NAME}=`
 const statementWith = (quoted: string): RegExp =>
   new RegExp(`${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${quoted})|[^\\n]*)|[^\\n]+`, 'gu')
 
-const STATEMENT_OF_COMPOSE = statementWith(QUOTED)
+/** Compose looks for a closing quote up to the end of the file, and takes backticks as text. */
+const STATEMENT_OF_COMPOSE = statementWith(`${QUOTED}|["'][^]*`)
 /** A quote that is not clearly closed ends with its line, as it does for dotenv. A Windows path such as `"C:\data\"` has one. */
-const STATEMENT = statementWith(`(?:${QUOTED})(?=${AFTER_VALUE})|(?:${PLAINLY_QUOTED})(?=#|${AFTER_VALUE})`)
+const STATEMENT = statementWith(`(?:${QUOTED}|${IN_BACKTICKS})(?=${AFTER_VALUE})|(?:${PLAINLY_QUOTED})(?=#)`)
 /** A value and its comment. Outside single quotes, Compose, dotenv and Node.js differ on `$`, `\` and `#`. */
 const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]*)?(?:(?<=\s)#.*)?)$/
 
