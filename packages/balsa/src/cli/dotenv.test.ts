@@ -22,7 +22,10 @@ it.each([
   ['DIR="C:\\data"\nBALSA_SECRET=a\nCOLOR="#fff"', 'a'],
   ['A=`x\nBALSA_SECRET=a\n# see `#12`', 'a'],
   ['BALSA_SECRET=a\t', 'a'],
-  ['BALSA_SECRET=a\nBALSA_SECRET: b\nA="x" BALSA_SECRET=c', 'a'],
+  ['BALSA_SECRET=old\nA=`x\nBALSA_SECRET=a\nB=y`\n', 'a'],
+  ['A=`x\nBALSA_SECRET=a\nB=y`\n', 'a'],
+  ['BALSA_SECRET: old\nBALSA_SECRET=a', 'a'],
+  ['BALSA_SECRET="a\nb"\n', 'a\nb'],
 ])('reads the secret in %j', (text, secret) => {
   expect(secretInDotenv(Buffer.from(text, 'latin1'), expect.unreachable)).toBe(secret)
 })
@@ -51,7 +54,11 @@ it.each([
   ['A="not closed\nBALSA_SECRET="hidden=="', 'hidden=='],
   ['HELP="\nBALSA_SECRET=hidden\n"B=1', 'hidden'],
   ['HELP="\nBALSA_SECRET=hidden\nC:\\data\\"', 'hidden'],
-])('reads the secret in %j, and warns that Compose takes it as part of another value', (text, secret) => {
+  ['A=1\nBALSA_SECRET=hidden\nBALSA_SECRET: b', 'hidden'],
+  ['A=1\nBALSA_SECRET=hidden\nA="x" BALSA_SECRET=c', 'hidden'],
+  ["A=1\nBALSA_SECRET='hidden\\' # it's", 'hidden\\'],
+  ['A=1\r\nBALSA_SECRET="hidden\r\ntoo"\r\n', 'hidden\ntoo'],
+])('reads the secret in %j, and warns that Compose differs', (text, secret) => {
   const warnings: string[] = []
   expect(secretInDotenv(Buffer.from(text), (warning) => warnings.push(warning))).toBe(secret)
   expect(warnings).toEqual([expect.stringMatching(/^line 2: .*Compose/)])

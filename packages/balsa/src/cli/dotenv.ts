@@ -11,7 +11,6 @@ const NAME = /[\p{L}\p{N}_.[\]-]+/u.source
 const QUOTED = /"(?:\\[^]|[^"\\])*"|'(?:\\[^]|[^'\\])*'/.source
 /** Ends at the same quote whether or not a backslash escapes one. */
 const PLAINLY_QUOTED = /"[^"]*(?<!\\)"|'[^']*(?<!\\)'/.source
-const IN_BACKTICKS = /`[^`]*`/.source
 const EXPORT = `${BLANK}*(?:export${BLANK}+)?`
 const AFTER_VALUE = `${BLANK}+#|${BLANK}*(?:\\n|$)|${BLANK}${EXPORT}${NAME}=`
 
@@ -19,24 +18,22 @@ const AFTER_VALUE = `${BLANK}+#|${BLANK}*(?:\\n|$)|${BLANK}${EXPORT}${NAME}=`
 const statementWith = (quoted: string): RegExp =>
   new RegExp(`${EXPORT}(${NAME})${BLANK}*([=:])(${BLANK}*(?:${quoted})|[^\\n]*)|[^\\n]+`, 'gu')
 
-/** Compose looks for a closing quote up to the end of the file, and takes backticks as text. */
+/** Compose looks for a closing quote up to the end of the file. */
 const STATEMENT_OF_COMPOSE = statementWith(`${QUOTED}|["'][^]*`)
 /** A quote that is not clearly closed ends with its line, as it does for dotenv. A Windows path such as `"C:\data\"` has one. */
-const STATEMENT = statementWith(`(?:${QUOTED}|${IN_BACKTICKS})(?=${AFTER_VALUE})|(?:${PLAINLY_QUOTED})(?=#)`)
+const STATEMENT = statementWith(`(?:${QUOTED})(?=${AFTER_VALUE})|(?:${PLAINLY_QUOTED})(?=#)`)
 /** A value and its comment. Outside single quotes, Compose, dotenv and Node.js differ on `$`, `\` and `#`. */
 const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]*)?(?:(?<=\s)#.*)?)$/
 
-const lastSecretIn = (text: string, statement: RegExp): RegExpExecArray | undefined =>
-  [...text.matchAll(statement)].findLast(
-    ({ 1: name, 2: sign, index }) => name === 'BALSA_SECRET' && sign === '=' && (index === 0 || text[index - 1] === '\n'),
-  )
+const secretsIn = (text: string, statement: RegExp): RegExpExecArray[] =>
+  [...text.matchAll(statement)].filter(({ 1: name }) => name === 'BALSA_SECRET')
 
 /** Returns the value of the last BALSA_SECRET. Throws an Error that never quotes the file, since it holds secrets. */
 export function secretInDotenv(bytes: Buffer, warn: (message: string) => void): string {
   // Other lines may be in an encoding such as Latin-1. Text in UTF-16 has NUL bytes.
   const isLossy = !isUtf8(bytes) && !bytes.includes(0)
   const text = decodeText(isLossy ? Buffer.from(bytes.toString()) : bytes, 'the file')
-  const found = lastSecretIn(text, STATEMENT)
+  const found = secretsIn(text, STATEMENT).findLast(({ 2: sign, index }) => sign === '=' && (index === 0 || text[index - 1] === '\n'))
   if (found === undefined) throw new Error('it has no line BALSA_SECRET=...; for a file that holds only the secret, use --secret-file')
   const before = text.slice(0, found.index).split('\n')
   const refusal = (reason: string): Error => new Error(`line ${before.length}: ${reason}`)
@@ -48,7 +45,10 @@ export function secretInDotenv(bytes: Buffer, warn: (message: string) => void): 
   if (isLossy && secret.includes('\ufffd')) throw refusal('BALSA_SECRET is not UTF-8 text; save the file as UTF-8')
   if (/[^\S ]$/.test(value[3] ?? '') && value[0].includes('#'))
     warn(`line ${before.length}: ignoring the comment, which Docker Compose takes as part of the secret unless a space precedes it`)
-  if (lastSecretIn(text, STATEMENT_OF_COMPOSE)?.index !== found.index)
-    warn(`line ${before.length}: using this secret, but Docker Compose does not, because it pairs the quotes of other values differently`)
+  if (secret.includes('\n') && bytes.includes('\r'))
+    warn(`line ${before.length}: ignoring the carriage returns between the secret's lines, which Docker Compose takes as part of it`)
+  const ofCompose = secretsIn(text, STATEMENT_OF_COMPOSE).at(-1)
+  if (ofCompose?.index !== found.index || ofCompose[0] !== found[0])
+    warn(`line ${before.length}: using this secret, but Docker Compose does not; check the quotes, and set BALSA_SECRET only once`)
   return secret
 }
