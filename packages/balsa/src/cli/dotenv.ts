@@ -28,6 +28,11 @@ const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]
 const secretsIn = (text: string, statement: RegExp): RegExpExecArray[] =>
   [...text.matchAll(statement)].filter(({ 1: name }) => name === 'BALSA_SECRET')
 
+function isUsedByCompose(text: string, statement: RegExpExecArray): boolean {
+  const last = secretsIn(text, STATEMENT_OF_COMPOSE).at(-1)
+  return last?.index === statement.index && last[0] === statement[0]
+}
+
 /** Returns the value of the last BALSA_SECRET. Throws an Error that never quotes the file, since it holds secrets. */
 export function secretInDotenv(bytes: Buffer, warn: (message: string) => void): string {
   // Other lines may be in an encoding such as Latin-1. Text in UTF-16 has NUL bytes.
@@ -47,8 +52,7 @@ export function secretInDotenv(bytes: Buffer, warn: (message: string) => void): 
     warn(`line ${before.length}: ignoring the comment, which Docker Compose takes as part of the secret unless a space precedes it`)
   if (secret.includes('\n') && bytes.includes('\r'))
     warn(`line ${before.length}: ignoring the carriage returns between the secret's lines, which Docker Compose takes as part of it`)
-  const ofCompose = secretsIn(text, STATEMENT_OF_COMPOSE).at(-1)
-  if (ofCompose?.index !== found.index || ofCompose[0] !== found[0])
+  if (!isUsedByCompose(text, found))
     warn(`line ${before.length}: using this secret, but Docker Compose does not; check the quotes, and set BALSA_SECRET only once`)
   return secret
 }
