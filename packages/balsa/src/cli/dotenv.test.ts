@@ -8,7 +8,6 @@ import { secretInDotenv } from './dotenv.js'
 it.each([
   ['A=1\nBALSA_SECRET=ab+/c=\nB=2\n', 'ab+/c='],
   ['# BALSA_SECRET=old\r\n export BALSA_SECRET = abc # new\r\nMY_BALSA_SECRET=x\r\nBALSA_SECRET_2=y', 'abc'],
-  ['BALSA_SECRET=old\rBALSA_SECRET="a #c"  \r', 'a #c'],
   ["BALSA_SECRET='a$b\\c'", 'a$b\\c'],
   ['BALSA_SECRET=two  words\t # comment', 'two  words'],
   ['BALSA_SECRET="a"\t# comment', 'a'],
@@ -58,11 +57,25 @@ it.each([
   ['A=1\nBALSA_SECRET=hidden\nA="x" BALSA_SECRET=c', 'hidden'],
   ["A=1\nBALSA_SECRET='hidden\\' # it's", 'hidden\\'],
   ['A=1\r\nBALSA_SECRET="hidden\r\ntoo"\r\n', 'hidden\ntoo'],
+  ['A=1\nBALSA_SECRET=hidden\rB=c\r', 'hidden'],
+  ['A=1\rBALSA_SECRET=hidden\n', 'hidden'],
+  ['BALSA_SECRET=old\rBALSA_SECRET="a #c"  \r', 'a #c'],
+  ['A=1\nBALSA_SECRET=\u3000hidden\n', 'hidden'],
+  ['A=1\nBALSA_SECRET=hidden\ufeff\n', 'hidden'],
+  ["A=1\nBALSA_SECRET=hidden's\ufeff\n", "hidden's"],
+  ['A=1\nBALSA_SECRET=hidden\u0085\n', 'hidden\u0085'],
 ])('reads the secret in %j, and warns that Compose differs', (text, secret) => {
   const warnings: string[] = []
   expect(secretInDotenv(Buffer.from(text), (warning) => warnings.push(warning))).toBe(secret)
   expect(warnings).toEqual([expect.stringMatching(/^line 2: .*Compose/)])
   expect(warnings.join()).not.toContain('hidden')
+})
+
+it.each([
+  ['BALSA_SECRET=a\u3000b # c\u3000\r\n', 'a\u3000b'],
+  ["BALSA_SECRET='\u3000a\u3000'\r", '\u3000a\u3000'],
+])('does not warn of the blanks in %j', (text, secret) => {
+  expect(secretInDotenv(Buffer.from(text), expect.unreachable)).toBe(secret)
 })
 
 it.each(['utf8', 'utf16le'] as const)('reads %s with a byte order mark', (encoding) => {

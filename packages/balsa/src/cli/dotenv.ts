@@ -24,9 +24,20 @@ const STATEMENT_OF_COMPOSE = statementWith(`${QUOTED}|["'][^]*`)
 const STATEMENT = statementWith(`(?:${QUOTED})(?=${AFTER_VALUE})|(?:${PLAINLY_QUOTED})(?=#)`)
 /** A value and its comment. Outside single quotes, Compose, dotenv and Node.js differ on `$`, `\` and `#`. */
 const VALUE = /^\s*(?:(?:'([^']*)'|"([^"$\\]*)")\s*(?:#.*)?|([^\s'"`$\\#][^$\\#]*)?(?:(?<=\s)#.*)?)$/
+/** A blank other than a space or a tab, before a value or after an unquoted one. Compose and JavaScript trim different ones. */
+const BLANK_AT_EDGE = /^[\t ]*(?:[^\S\t ]|\u0085)|^(?![\t ]*['"])[^#]*(?:[^\S\t ]|\u0085)[\t ]*(?:#|$)/
 
 const secretsIn = (text: string, statement: RegExp): RegExpExecArray[] =>
   [...text.matchAll(statement)].filter(({ 1: name }) => name === 'BALSA_SECRET')
+
+/** Looks at the bytes, because `decodeText` turns every line end into a line feed. */
+function aboutCarriageReturns(bytes: Buffer, secret: string): string[] {
+  if (!bytes.includes(0) && /\r[^\r\n]/.test(bytes.toString()))
+    return ['a line of the file ends with only a carriage return, so Docker Compose may read another secret; use line feeds']
+  if (secret.includes('\n') && bytes.includes('\r'))
+    return ["ignoring the carriage returns between the secret's lines, which Docker Compose takes as part of it"]
+  return []
+}
 
 function isUsedByCompose(text: string, statement: RegExpExecArray): boolean {
   const last = secretsIn(text, STATEMENT_OF_COMPOSE).at(-1)
@@ -50,8 +61,9 @@ export function secretInDotenv(bytes: Buffer, warn: (message: string) => void): 
   if (isLossy && secret.includes('\ufffd')) throw refusal('BALSA_SECRET is not UTF-8 text; save the file as UTF-8')
   if (/[^\S ]$/.test(value[3] ?? '') && value[0].includes('#'))
     warn(`line ${before.length}: ignoring the comment, which Docker Compose takes as part of the secret unless a space precedes it`)
-  if (secret.includes('\n') && bytes.includes('\r'))
-    warn(`line ${before.length}: ignoring the carriage returns between the secret's lines, which Docker Compose takes as part of it`)
+  else if (BLANK_AT_EDGE.test(value[0]))
+    warn(`line ${before.length}: a Unicode blank stands beside the secret, so Docker Compose may read another one; remove the blank`)
+  for (const warning of aboutCarriageReturns(bytes, secret)) warn(`line ${before.length}: ${warning}`)
   if (!isUsedByCompose(text, found))
     warn(`line ${before.length}: using this secret, but Docker Compose does not; check the quotes, and set BALSA_SECRET only once`)
   return secret
