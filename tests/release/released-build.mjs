@@ -15,6 +15,7 @@ const RELEASED = {
   '0.5.0': { commit: '912b4d82', clusterVersion: 5 },
   '0.6.0': { commit: 'fef924c7', clusterVersion: 6 },
   '0.7.0': { commit: '39453354', clusterVersion: 7 },
+  '0.8.0': { commit: '6211d284', clusterVersion: 7 },
 }
 /** @typedef {keyof typeof RELEASED} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
