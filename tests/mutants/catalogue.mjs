@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { applications } from './catalogue/applications.mjs'
+import { callOrder } from './catalogue/call-order.mjs'
 import { clients } from './catalogue/clients.mjs'
 import { deploys } from './catalogue/deploys.mjs'
 import { durability } from './catalogue/durability.mjs'
@@ -22,11 +23,14 @@ import { progress } from './catalogue/progress.mjs'
 import { reads } from './catalogue/reads.mjs'
 import { repair } from './catalogue/repair.mjs'
 import { replication } from './catalogue/replication.mjs'
+import { reservations } from './catalogue/reservations.mjs'
 import { safety } from './catalogue/safety.mjs'
 import { service } from './catalogue/service.mjs'
+import { sessions } from './catalogue/sessions.mjs'
 import { snapshots } from './catalogue/snapshots.mjs'
 import { storage } from './catalogue/storage.mjs'
 import { storeRules } from './catalogue/store-rules.mjs'
+import { takeover } from './catalogue/takeover.mjs'
 
 /**
  * A patch: the built file below packages/, without `dist/` and `.js` (`raft/core/leader`), the exact text to find, and its replacement.
@@ -69,6 +73,10 @@ export const catalogue = [
   ...host,
   ...storeRules,
   ...storage,
+  ...callOrder,
+  ...reservations,
+  ...sessions,
+  ...takeover,
 ]
 
 /** The number of bugs with keys A to H, not counting variants: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */

@@ -1,0 +1,5 @@
+// @ts-check
+/** Bugs in the session adapters. */
+
+/** @type {readonly import('../catalogue.mjs').Mutant[]} */
+export const sessions = []
