@@ -5,6 +5,8 @@ export class CatchUp {
   rounds = 0
   /** Until this time, compaction keeps the entries that the follower lacks. It is set by a snapshot transfer. */
   keepLogUntilMs = -Infinity
+  /** When the follower last acknowledged a snapshot. It restores its state machine after that. */
+  installedMs = -Infinity
   #lastRoundMs = 0
   /** The index that ends the current round, or 0 between rounds. */
   #target = 0

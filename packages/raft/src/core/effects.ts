@@ -40,8 +40,16 @@ export type Input =
   | { readonly type: 'applied'; readonly index: LogIndex }
   /** The result of a load effect: entries starting at `from`, or none if they were compacted. */
   | { readonly type: 'loaded'; readonly peer: MemberId; readonly from: LogIndex; readonly entries: readonly Entry[] }
-  /** A local snapshot is durable, so entries below `firstIndexToKeep` may be compacted. `isLogCostly`: even if a peer needs them. */
-  | { readonly type: 'snapshotTaken'; readonly meta: SnapshotMeta; readonly firstIndexToKeep: LogIndex; readonly isLogCostly?: boolean }
+  /** A local snapshot is durable, so entries below `firstIndexToKeep` may be compacted. */
+  | {
+      readonly type: 'snapshotTaken'
+      readonly meta: SnapshotMeta
+      readonly firstIndexToKeep: LogIndex
+      /** Compact them even if a peer needs them. */
+      readonly isLogCostly?: boolean
+      /** Even a costly log may grow further for a peer that is restoring a snapshot. */
+      readonly mayLogGrow?: boolean
+    }
   /** The result of a snapshotRead effect. */
   | {
       readonly type: 'snapshotRead'

@@ -65,6 +65,40 @@ describe('section 7: after a snapshot, the log keeps what a peer lacks', () => {
     expect(node.core.firstIndex).toBe(6)
   })
 
+  describe.each(['before', 'after'])('a peer that falls silent %s it acknowledges a whole snapshot may be restoring it', (when) => {
+    function restoring(): IsolatedCore {
+      const node = leading(null)
+      node.step({ ...taken(true), meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
+      node.receive(heartbeatAnswer(3, 2))
+      const ends = { from: asMemberId(3), to: asMemberId(1), term: asTerm(2) }
+      if (when === 'after')
+        node.receive({ type: 'installSnapshotResponse', ...ends, snapshotIndex: asIndex(3), nextOffset: 0, installed: true })
+      node.tick(100 * DEFAULT_ELECTION_TIMEOUT_MS)
+      return node
+    }
+
+    it('so compaction keeps its entries for 1,000 election timeouts', () => {
+      const node = restoring()
+      node.step({ ...taken(true), mayLogGrow: true })
+      node.tick(899 * DEFAULT_ELECTION_TIMEOUT_MS)
+      expect(node.core.firstIndex).toBe(4)
+      node.tick(DEFAULT_ELECTION_TIMEOUT_MS)
+      expect(node.core.firstIndex).toBe(6)
+    })
+
+    it('but compaction keeps nothing once the log must not grow', () => {
+      const node = restoring()
+      node.step({ ...taken(true), mayLogGrow: false })
+      expect(node.core.firstIndex).toBe(6)
+    })
+  })
+
+  it('compaction keeps no costly log for a silent peer that was sent no snapshot', () => {
+    const node = leading(2)
+    node.step({ ...taken(true), mayLogGrow: true })
+    expect(node.core.firstIndex).toBe(6)
+  })
+
   it('a follower keeps old entries for as long as the leader keeps them', () => {
     const node = new IsolatedCore({ log: [1, 1, 1, 1, 1] })
     node.receive({ ...heartbeatFrom(2, 2, 5), keepFrom: asIndex(3) })

@@ -180,6 +180,7 @@ export function startReplicating(state: CoreState, progress: Progress): void {
   if (sending !== null) {
     const tookMs = state.nowMs - sending.beganMs
     progress.catchUp.keepLogUntilMs = state.nowMs + Math.max(CATCHING_UP_PER_TRANSFER * tookMs, 10 * state.options.electionTimeoutMs)
+    progress.catchUp.installedMs = state.nowMs
   }
   progress.becomeReplicate()
   state.effects.event({ type: 'peerState', peer: progress.id, state: 'replicate' })

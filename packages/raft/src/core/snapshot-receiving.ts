@@ -84,6 +84,7 @@ export function handleSnapshotTaken(state: CoreState, input: Extract<Input, { ty
   state.snapshotMeta = meta
   state.retention.compactTo = asIndex(Math.min(input.firstIndexToKeep, meta.index + 1))
   state.retention.isLogCostly = input.isLogCostly === true
+  state.retention.mayLogGrow = input.mayLogGrow === true
   compactLog(state)
 }
 
@@ -115,6 +116,7 @@ const STUCK_TIMEOUTS = 1000
 /** Whether compaction must keep the entries that this peer lacks. */
 function needsLog(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
+  if (state.retention.mayLogGrow && mayBeRestoring(state, progress)) return true
   // A live follower needs the entries after its snapshot until it has caught up. Otherwise it would need one snapshot after another.
   if (!isLongGone(state, progress)) {
     if (progress.sending !== null) return nowMs - progress.sending.advancedMs < STUCK_TIMEOUTS * options.electionTimeoutMs
@@ -122,4 +124,15 @@ function needsLog(state: CoreState, progress: Progress): boolean {
   }
   // For a new leader, `lastContactMs` starts at the election. It thus keeps entries for a former leader that is restarting.
   return progress.sending === null && !state.retention.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs
+}
+
+/**
+ * Whether the peer was recently sent a whole snapshot, and the log still has the entries that it needs next. A state machine may block the
+ * event loop while it restores, so the peer's silence does not show that it is gone. Nor can the leader tell it from a dead or frozen peer,
+ * which is why `mayLogGrow` limits the size of the log that is kept.
+ */
+function mayBeRestoring({ nowMs, options, log }: CoreState, { sending, catchUp, matchIndex }: Progress): boolean {
+  if (sending !== null && sending.offset < sending.meta.sizeBytes) return false
+  const sinceMs = nowMs - (sending?.advancedMs ?? catchUp.installedMs)
+  return sinceMs < STUCK_TIMEOUTS * options.electionTimeoutMs && (sending?.meta.index ?? matchIndex) >= log.firstIndex - 1
 }

@@ -76,6 +76,8 @@ interface LogRetention {
   keepFrom: LogIndex
   /** The log has grown too large to keep for lagging peers. */
   isLogCostly: boolean
+  /** The log may grow further for a peer that is restoring a snapshot. */
+  mayLogGrow: boolean
 }
 
 /** A message that must not be sent until the write with this sequence number is durable. */
@@ -128,7 +130,7 @@ export class CoreState {
     heardAtMs: -Infinity,
   }
   readonly voteRetry: VoteRetry = { atMs: Infinity, count: 0, unansweredCampaigns: 0 }
-  readonly retention: LogRetention = { compactTo: ZERO_INDEX, keepFrom: ZERO_INDEX, isLogCostly: false }
+  readonly retention: LogRetention = { compactTo: ZERO_INDEX, keepFrom: ZERO_INDEX, isLogCostly: false, mayLogGrow: false }
   readonly freshness: FreshnessLog
   /** A follower's election timeout while it has a leader. */
   readonly timeout: AdaptiveTimeout

@@ -31,6 +31,8 @@ const TRANSFER_LOG_FACTOR = 3
 const MIN_TRAILING_ENTRIES = 16
 /** Replaying the log is about this many times slower than receiving the same amount of state. */
 const LOG_COST = 4
+/** While a peer restores a snapshot, the log may grow to this multiple of its limit, plus the size of the state. */
+const RESTORE_LOG_FACTOR = 8
 
 export function isSnapshotDue({ maxLogBytes }: SnapshotPolicy, log: LogFacts): boolean {
   const limit = Math.min(maxLogBytes, log.roomBytes)
@@ -53,3 +55,10 @@ export function entriesToKeep({ maxLogBytes, trailingEntries }: SnapshotPolicy, 
 /** Whether keeping the log for a lagging follower costs more than sending it the state. */
 export const isLogCostly = ({ maxLogBytes }: SnapshotPolicy, log: LogFacts, stateBytes: number): boolean =>
   log.roomBytes < maxLogBytes || log.logBytes > Math.max(0, maxLogBytes) + stateBytes / LOG_COST
+
+/**
+ * Whether the log may grow further for a peer that is restoring a snapshot. Sending the state again would not be cheaper for that peer: it
+ * would fall as far behind during the next restore.
+ */
+export const mayLogGrow = ({ maxLogBytes }: SnapshotPolicy, log: LogFacts, stateBytes: number): boolean =>
+  log.logBytes < Math.min(log.roomBytes, RESTORE_LOG_FACTOR * Math.max(0, maxLogBytes) + stateBytes)

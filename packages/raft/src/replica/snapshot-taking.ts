@@ -11,7 +11,7 @@ import { SnapshotError, snapshotFailure } from './machine-failure.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'
-import { entriesToKeep, isLogCostly, isSnapshotDue, type LogFacts, type SnapshotPolicy } from './snapshot-policy.js'
+import { entriesToKeep, isLogCostly, isSnapshotDue, type LogFacts, mayLogGrow, type SnapshotPolicy } from './snapshot-policy.js'
 import type { TransferHooks } from './snapshot-transfer.js'
 
 interface TakingHooks extends TransferHooks {
@@ -329,7 +329,8 @@ export class SnapshotTaker<Result> {
     const [policy, log] = [this.#policy, this.#measure(Infinity)]
     const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - entriesToKeep(policy, log, this.#space?.leastBytes ?? 0)))
     const stateBytes = this.#durable?.sizeBytes ?? meta.sizeBytes
-    this.#hooks.input({ type: 'snapshotTaken', meta, firstIndexToKeep, isLogCostly: isLogCostly(policy, log, stateBytes) })
+    const retention = { isLogCostly: isLogCostly(policy, log, stateBytes), mayLogGrow: mayLogGrow(policy, log, stateBytes) }
+    this.#hooks.input({ type: 'snapshotTaken', meta, firstIndexToKeep, ...retention })
     this.#hooks.taken(meta)
     if (this.#waiters.length > 0) this.#request('whole')
   }
