@@ -132,6 +132,7 @@ export class Nemesis implements Arena {
     for (const member of world.members) {
       Object.assign(member.diskConditions, GOOD_DISK)
       member.clockShape.turnMs = 0
+      member.slowRestore = null
       world.resume(member)
       if (!member.out && member.life === null) member.start()
     }

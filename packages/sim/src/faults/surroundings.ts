@@ -1,13 +1,15 @@
-/** Faults of a member's environment: wrong wall clocks, other programs that hold its files, and restarts during a repair. */
+/** Faults of a member's environment: wrong wall clocks, programs that hold its files, restarts during a repair, and slow restores. */
 import { SeededRandom } from '@balsa/raft'
 import type { DiskOperation } from '../disk/disk-port.js'
 import type { Plan } from '../swarm/plan.js'
+import type { SlowRestore } from '../world/sim-member.js'
 import { type Arena, leaderOf } from './fault.js'
 
 export interface Surroundings {
   readonly hasWrongClocks: boolean
   readonly hasPassingErrors: boolean
   readonly crashPerRepairCall: number
+  readonly slowRestore: SlowRestore | null
 }
 
 /** An offset for the seed, which makes these random draws independent of the run's other draws. */
@@ -19,7 +21,7 @@ const MAX_CLOCK_ERROR_MS = 1.6e12
 const READS_FAIL_MS = 1500
 const CHANGES_FAIL_MS = 5000
 
-export function drawSurroundings({ seed, calm, size, rates, profile, service }: Plan): Surroundings {
+export function drawSurroundings({ seed, calm, size, rates, profile, service, core }: Plan): Surroundings {
   const random = new SeededRandom(seed + STREAM)
   const draws = (share: number): boolean => random.bool(share) && !calm
   return {
@@ -27,12 +29,15 @@ export function drawSurroundings({ seed, calm, size, rates, profile, service }: 
     hasWrongClocks: draws(0.4) && size >= 3 && rates.change === 0 && service?.upgrade === false,
     hasPassingErrors: draws(profile === 'disk' ? 0.7 : 0.2),
     crashPerRepairCall: draws(profile === 'repair' ? 0.7 : 0.4) ? random.pick([0.01, 0.03]) : 0,
+    slowRestore: draws(profile === 'snapshots' ? 0.5 : 0)
+      ? { awaitsMs: random.pick([0, 20]), blocksMs: random.pick([2, 12, 30]) * core.electionTimeoutMs }
+      : null,
   }
 }
 
 export function disturbSurroundings(arena: Arena): void {
   const { world, plan } = arena
-  const { hasWrongClocks, hasPassingErrors, crashPerRepairCall } = drawSurroundings(plan)
+  const { hasWrongClocks, hasPassingErrors, crashPerRepairCall, slowRestore } = drawSurroundings(plan)
   const random = new SeededRandom(plan.seed + 2 * STREAM)
   const repeat = (meanPauseMs: number, fault: () => void): void =>
     arena.later(2 * meanPauseMs * random.next(), () => {
@@ -40,6 +45,7 @@ export function disturbSurroundings(arena: Arena): void {
       repeat(meanPauseMs, fault)
     })
   world.crashPerRepairCall = crashPerRepairCall
+  for (const member of world.members) member.slowRestore = slowRestore
   if (hasPassingErrors) repeat(1000, () => refuseForAWhile(arena, random))
   if (!hasWrongClocks) return
   const minority = random.shuffle([...world.members]).slice(0, (plan.size - 1) >> 1)

@@ -187,6 +187,7 @@ const STATES: readonly string[] = [
   'retried remove',
   'retried create',
   'wall clock set',
+  'restore blocks the event loop',
   'disk damaged state',
   'disk damaged every log',
   'disk rolled back',

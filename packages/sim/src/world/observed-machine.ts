@@ -1,6 +1,6 @@
 import type { AppliedCommand, DiskState, DurableState, IncomingState, LogIndex, SharedState, StateTransfer } from '@balsa/raft'
 import { type AnyStateMachine, isDiskStateMachine } from '@balsa/raft/internal'
-import type { Life } from './sim-member.js'
+import type { Life, SlowRestore } from './sim-member.js'
 
 interface Moment {
   readonly stateIndex: number
@@ -181,5 +181,19 @@ export class ObservedMachine {
     life.appliedIndex = 0
     for (const moments of this.#sharing) moments.push(this.#moment())
     for (const notify of world.observers.restored) notify(life, this.#fingerprint?.() ?? '')
+    if (life.replica !== null && life.member.slowRestore !== null) await this.#delayRestore(life.member.slowRestore)
+  }
+
+  /** Ends by pausing the process, as a synchronous `JSON.parse` of a large state does. */
+  async #delayRestore({ awaitsMs, blocksMs }: SlowRestore): Promise<void> {
+    const life = this.#life
+    const { member } = life
+    const { world } = member
+    if (awaitsMs > 0) await new Promise<void>((resolve) => life.clock.setTimer(awaitsMs, resolve))
+    world.coverage.hit('restore blocks the event loop')
+    world.pause(member)
+    world.scheduler.after(blocksMs, null, () => {
+      if (life.alive) world.resume(member)
+    })
   }
 }

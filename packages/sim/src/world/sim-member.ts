@@ -50,6 +50,13 @@ export interface Service {
   ended?(): void
 }
 
+/** How a state machine restores a snapshot from the leader: it awaits the file, and then blocks the event loop. */
+export interface SlowRestore {
+  /** With 0, the member blocks before it has acknowledged the snapshot. */
+  readonly awaitsMs: number
+  readonly blocksMs: number
+}
+
 /** One incarnation of a member, from its start to its end. Its ports stop working when it ends. */
 export class Life implements EventOwner {
   readonly member: SimMember
@@ -156,6 +163,7 @@ export class SimMember {
   lastError: { readonly code: string; readonly message: string } | null = null
   /** Until this time it is a preferred crash victim, because it has just sent a vote or acknowledgement. */
   promisedUntilMs = 0
+  slowRestore: SlowRestore | null = null
 
   constructor(
     world: World,
