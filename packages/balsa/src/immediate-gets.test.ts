@@ -2,13 +2,16 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Namespace } from '@balsa/kv'
+import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
+import { connect } from './connect.js'
 import { openStore } from './open-store.js'
 import { testStore } from './test-store/test-store.js'
 
-async function opened() {
+async function opened(options: { clientAddress?: string } = {}) {
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-gets-'))
-  const store = await openStore({ dataDir, deadlineMs: 60_000 })
+  const store = await openStore({ dataDir, deadlineMs: 60_000, ...options })
   onTestFinished(() => store.close().then(() => rm(dataDir, { recursive: true, force: true })))
   await store.put('n/k', '1', { ttlMs: 3_600_000 })
   return { store, dataDir }
@@ -16,6 +19,12 @@ async function opened() {
 
 const isAtOnce = (read: () => Promise<unknown>) =>
   Promise.race([new Promise((resolve) => setImmediate(resolve, false)), read().then(() => true)])
+
+/** Uses up the time for gets in this event-loop iteration, as a busy request does. */
+function beBusy(store: Namespace): void {
+  void store.get('absent')
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2)
+}
 
 it('serves each kind of get at once, also through views, in bytes that the caller may change', async () => {
   const { store } = await opened()
@@ -43,6 +52,42 @@ it('sees the earlier writes of its store, and no later one', async () => {
     store.getWithTtl('n/k'),
   ])
   expect([before, after?.text(), many[0]?.text(), deleted]).toEqual([null, 'put', 'updated', null])
+})
+
+it("a get in a busy iteration does not resolve after the watch event of another client's later write", async () => {
+  const [port] = await freePorts(1)
+  const { store } = await opened({ clientAddress: `127.0.0.1:${port}` })
+  const client = await connect({ endpoints: [`127.0.0.1:${port}`] })
+  onTestFinished(() => client.close())
+  const watch = await store.startWatch('k')
+  const seen = { revision: 0, isWriting: true, lateResults: 0 }
+  const watching = (async () => {
+    for await (const event of watch) seen.revision = event.revision
+  })()
+  const writing = (async () => {
+    for (let write = 0; write < 60; write++) await client.put('k', 'v')
+  })().finally(() => (seen.isWriting = false))
+  while (seen.isWriting) {
+    await new Promise((resolve) => setTimeout(resolve))
+    beBusy(store)
+    if (((await store.get('k'))?.modRevision ?? 0) < seen.revision) seen.lateResults += 1
+  }
+  await Promise.all([writing, watch.close(), watching])
+  expect(seen.lateResults).toBe(0)
+})
+
+it('a get in a busy iteration sees no later write of its store, and ends although the store closes', async () => {
+  for (const store of [(await opened()).store, await testStore()]) {
+    await store.put('k', 'old', { ttlMs: 3_600_000 })
+    // The first read of an expiring key waits until the downtime is counted.
+    await store.get('k')
+    const reads = () => [store.get('k'), store.getWithTtl('k'), store.getMany(['k']).then(([entry]) => entry)] as const
+    beBusy(store)
+    const [before] = await Promise.all([Promise.all(reads()), store.put('k', 'new')])
+    beBusy(store)
+    const [after] = await Promise.all([Promise.all(reads()), store.close()])
+    expect([...before, ...after].map((entry) => entry?.text())).toEqual(['old', 'old', 'old', 'new', 'new', 'new'])
+  }
 })
 
 it.each([
