@@ -5,11 +5,10 @@ import { checkOptions } from '@balsa/raft'
 import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapters/adapter-store.js'
 import { deleteRange } from './adapters/delete-range.js'
-import { holdResponse, holdResponses, openResponseOf } from './adapters/held-responses.js'
+import { holdResponse, holdResponses } from './adapters/held-responses.js'
 import { takeEndCall, watchEnd } from './adapters/session-caller.js'
 import { expiryOf } from './adapters/session-json.js'
 import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './adapters/sessions.js'
-import { SlowRequests } from './adapters/slow-requests.js'
 
 export type { SessionStoreOptions } from './adapters/sessions.js'
 
@@ -31,14 +30,12 @@ const requestOf = (session: SessionData): IncomingMessage | undefined => (sessio
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
   readonly #disablesTouch: boolean
-  readonly #slowRequests: SlowRequests | null
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
     super()
     checkOptions('ExpressSessionStore', options, { ...SESSION_OPTIONS, disableTouch: 'boolean' })
     this.#sessions = new Sessions(FORMAT, store, options)
     this.#disablesTouch = options.disableTouch ?? false
-    this.#slowRequests = options.disableTouch || options.fixedLifetime ? null : new SlowRequests(this.#sessions)
   }
 
   /** Reads a session, or null if it does not exist. */
@@ -48,12 +45,9 @@ export class ExpressSessionStore extends Store {
 
   /** Called by express-session with the result of `get`. */
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
-    // A request that already has a session is reloading it, which renews nothing.
-    const response = request.session ? undefined : openResponseOf(request)
     watchEnd(request)
     const session = super.createSession(request, stored)
     this.#sessions.link(session, stored, session.cookie.expires)
-    if (response !== undefined) this.#slowRequests?.keepDuring(response, session.id, session)
     return session
   }
 

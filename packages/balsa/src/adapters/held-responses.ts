@@ -65,11 +65,5 @@ export function holdResponses(matches: (response: ServerResponse) => boolean, wr
   for (const responses of openResponses.values()) for (const response of responses) if (matches(response)) holdResponse(response.req, write)
 }
 
-/** Returns undefined for a WebSocket, and for a request that has ended or has no connection. */
-export function openResponseOf(request: HeldRequest): ServerResponse | undefined {
-  const responses = openResponses.get(request.httpVersionMajor === 2 && request.stream ? request.stream : request.socket)
-  return responses?.find(({ req }) => req === request)
-}
-
-/** Like `openResponseOf`, also after the response has closed. */
+/** Returns undefined for a WebSocket, and for a request that has no connection. */
 export const responseOf = (request: IncomingMessage): ServerResponse | undefined => responsesOfRequests.get(request)

@@ -1,6 +1,6 @@
 /** What a request costs and how long its session lasts, through the real libraries. */
 import { once } from 'node:events'
-import { createServer, get as httpGet, type IncomingMessage } from 'node:http'
+import { createServer, get as httpGet, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { runInThisContext } from 'node:vm'
@@ -75,7 +75,7 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
   const common = { secret, rolling, saveUninitialized: false, cookie: { ...settings, secure: false } }
   const adapter = library === 'Fastify' ? new FastifySessionStore(store, options) : new ExpressSessionStore(store, options)
   if (delaysSaves) delaySaves(adapter)
-  let server
+  let server: Server
   if (adapter instanceof FastifySessionStore) {
     const app = fastify().register(cookie)
     await app.register(fastifySession, { ...common, store: adapter })
@@ -99,6 +99,18 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
   return {
     store,
     visit,
+    /** Makes a request whose response never ends, and whose connection is cut after `work`. Returns the user that it found. */
+    async abandon(isStream: boolean, work: () => Promise<unknown>): Promise<string> {
+      const sent = httpGet(url, { headers: { cookie: sentCookie } }).on('error', () => undefined)
+      const [session, response] = await new Promise<[TestSession, ServerResponse]>((resolve) => {
+        server.prependOnceListener('request', (_, raw) => actions.push((found) => new Promise(() => resolve([found, raw]))))
+      })
+      if (isStream) response.writeHead(200).write(': hi\n\n')
+      await work()
+      sent.destroy()
+      await once(response, 'close')
+      return session.user ?? 'nobody'
+    },
     logIn: (user = 'ann') => visit((session) => (session.user = user)),
     async pass(ms: number): Promise<void> {
       passedMs += ms
@@ -188,14 +200,31 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     expect(await site.visit()).toBe('ann')
   })
 
-  it.each([20_000, 58_000])('keeps a session whose old expiry passes during a request that began after %i ms', async (idleMs) => {
+  // Without `resave`, express-session only touches the session, and connect-redis does not store a missing one again for that.
+  it.each([20_000, 58_000])('only a save keeps a session whose expiry passes during a request that began after %i ms', async (idleMs) => {
     const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
     await site.logIn()
     await site.pass(idleMs)
     await site.visit(() => site.wait(50_000))
-    expect(await site.visit()).toBe('ann')
+    expect(await site.visit()).toBe(library === 'Express' ? 'nobody' : 'ann')
     await site.wait(MINUTE_MS + 1000)
     expect(await site.visit()).toBe('nobody')
+  })
+
+  it('keeps a session that such a request changes', async () => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(58_000)
+    await site.visit((session) => site.wait(5000).then(() => (session.user = 'bob')))
+    expect(await site.visit()).toBe('bob')
+  })
+
+  it.each([true, false])('ends a session on time although requests keep coming that are cut, after the headers: %s', async (isStream) => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    const users = []
+    for (let request = 0; request < 4; request++) users.push(await site.abandon(isStream, () => site.wait(25_000)))
+    expect(users).toEqual(['ann', 'ann', 'ann', 'nobody'])
   })
 
   it.each([0, 8000])('undoes no logout that comes %i ms into such a request', async (afterMs) => {
@@ -353,18 +382,72 @@ it.each<Setup>([
   expect([await site.visit(() => site.wait(7000)), await site.visit()]).toEqual(['ann', 'nobody'])
 })
 
-it.each([
-  { isStream: false, cookie: { maxAge: MINUTE_MS }, user: 'ann' },
-  { isStream: false, cookie: {}, user: 'ann' },
-  { isStream: true, cookie: { maxAge: MINUTE_MS }, user: 'nobody' },
-])('Express keeps a session beyond its lifetime only until the headers are sent: %o', async ({ isStream, user, ...setup }) => {
-  const site = await siteOf({ ...setup, library: 'Express with resave', rolling: false, options: { ttlMs: MINUTE_MS } })
-  await site.logIn()
-  await site.visit((_, request) => {
-    if (isStream) (request as unknown as express.Request).res?.flushHeaders()
-    return site.wait(2 * MINUTE_MS)
+describe('a slow request of Express with resave, whose session has expired meanwhile', () => {
+  async function nearItsEnd(setup: Partial<Setup> = {}) {
+    const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: MINUTE_MS }, options: { ttlMs: MINUTE_MS }, ...setup })
+    await site.logIn()
+    await site.pass(58_000)
+    return site
+  }
+
+  it.each([{ maxAge: MINUTE_MS }, {}])('stores it again for one lifetime, with %o', async (settings) => {
+    const site = await nearItsEnd({ cookie: settings })
+    await site.visit(() => site.pass(2 * MINUTE_MS))
+    expect((await site.leftMs()) / MINUTE_MS).toBeCloseTo(1.005, 2)
+    expect(await site.visit()).toBe('ann')
   })
-  expect(await site.visit()).toBe(user)
+
+  it('stores it again after a renewal by another request, and beside a second slow one', async () => {
+    const site = await nearItsEnd()
+    await site.visit(() => site.visit().then(() => site.pass(2 * MINUTE_MS)))
+    expect(await site.visit()).toBe('ann')
+    await site.visit(() => site.visit(() => site.pass(2 * MINUTE_MS)))
+    expect(await site.visit()).toBe('ann')
+  })
+
+  it('leaves it ended until the request ends', async () => {
+    const site = await nearItsEnd()
+    await site.visit(() => site.pass(5000).then(async () => expect(await site.leftMs()).toBe(0)))
+  })
+
+  it('leaves it ended if the headers were sent a lifetime ago', async () => {
+    const site = await nearItsEnd()
+    await site.visit((_, request) => {
+      ;(request as unknown as express.Request).res?.flushHeaders()
+      return site.pass(2 * MINUTE_MS)
+    })
+    expect(await site.visit()).toBe('nobody')
+  })
+
+  type Site = Awaited<ReturnType<typeof nearItsEnd>>
+  const logOut = (site: Site) => site.visit((session) => call(session, 'destroy'))
+
+  it.each<[string, (site: Site) => Promise<unknown>]>([
+    ['a logout', logOut],
+    ['a renewal and a logout', (site) => site.visit().then(() => logOut(site))],
+    ['a change', (site) => site.visit((session) => delete session.user)],
+    ['a shorter lifetime', (site) => site.visit((session) => (Object.assign(session, { user: 'bob' }).cookie.maxAge = 1000))],
+    ['the logout of what a second slow request has stored again', (site) => site.visit(() => site.pass(5000)).then(() => logOut(site))],
+    ['a logout that is compacted', (site) => logOut(site).then(async () => site.store.compact((await site.store.put('k', 'v')).revision))],
+  ])('does not undo %s', async (_, act) => {
+    const site = await nearItsEnd()
+    await site.visit(() => act(site).then(() => site.pass(2 * MINUTE_MS)))
+    expect(await site.visit()).toBe('nobody')
+  })
+
+  it('does not undo a logout that is called while it reads the history', async () => {
+    const site = await nearItsEnd()
+    await site.visit(async (_, request) => {
+      const { sessionStore, sessionID } = request as unknown as express.Request
+      const put = site.store.put.bind(site.store)
+      vi.spyOn(site.store, 'put').mockImplementationOnce((...given) => {
+        sessionStore.destroy(sessionID)
+        return put(...given)
+      })
+      await site.pass(5000)
+    })
+    expect(await site.visit()).toBe('nobody')
+  })
 })
 
 it('adds no further slack to a copy of a Fastify session', async () => {
@@ -393,7 +476,7 @@ it('undoes no logout if the Fastify plugin is in an unknown file, and writes a s
 })
 
 it('requests share one timer delay, because Node.js keeps a list for each delay until it has passed', async () => {
-  const site = await siteOf({ library: 'Express', cookie: { maxAge: DAY_MS } })
+  const site = await siteOf({ library: 'Fastify', cookie: { maxAge: 5 * MINUTE_MS } })
   await site.logIn()
   // Not a spy: `restoreAllMocks` in a later file would put the fake timer back.
   const fake = setTimeout
@@ -405,7 +488,7 @@ it('requests share one timer delay, because Node.js keeps a list for each delay 
   expect(delays).toEqual(Array(5).fill(MINUTE_MS))
 })
 
-it.each(['Express', 'Fastify'] as const)('%s keeps a session that would end minutes into its request', async (library) => {
+it.each(['Express with resave', 'Fastify'] as const)('%s keeps a session that would end minutes into its request', async (library) => {
   const site = await siteOf({ library, cookie: { maxAge: 5 * MINUTE_MS } })
   await site.logIn()
   await site.pass(2.5 * MINUTE_MS)

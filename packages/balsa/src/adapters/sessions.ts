@@ -11,6 +11,7 @@ import { reportingTimeLeft } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { AdapterCalls } from './adapter-calls.js'
 import { type Callback, settle, toTtlMs, whenOpenIn } from './adapter-store.js'
+import { hasExpiredUnchanged } from './expired-sessions.js'
 import { FailureWarnings } from './failure-warnings.js'
 import { trackResponses } from './held-responses.js'
 import { hiddenField } from './hidden-field.js'
@@ -59,6 +60,8 @@ export interface SaveCondition {
 interface StoredVersion {
   readonly json: string
   readonly modRevision: number
+  /** The store's revision when this version was read or written. */
+  readonly revision: number
   /** 0n if the key has none, or if it is unknown. */
   readonly lease: bigint
   /** The `performance.now()` until which the key lasts, if its read has reported that. */
@@ -100,6 +103,8 @@ interface SessionWrite {
   /** Whether a renewal also stores the cookie's date. As in connect-redis, a save does and a touch does not. */
   readonly movesDate: boolean
   readonly condition: SaveCondition | undefined
+  /** Whether this store has had no later save, touch or logout of the session. */
+  readonly isLastCall: () => boolean
 }
 
 /**
@@ -108,10 +113,15 @@ interface SessionWrite {
  */
 type WriteOutcome = StoredVersion | null | 'refused' | 'gone'
 
-const versionOf = (entry: KeyValue): StoredVersion => ({ json: entry.text(), modRevision: entry.modRevision, lease: entry.lease })
+const versionOf = (entry: KeyValue): StoredVersion => ({
+  json: entry.text(),
+  modRevision: entry.modRevision,
+  revision: entry.revision,
+  lease: entry.lease,
+})
 
 const versionWritten = (json: string, { results: [put] }: TransactionResult): StoredVersion | null =>
-  put?.type === 'put' ? { json, modRevision: put.modRevision, lease: put.lease } : null
+  put?.type === 'put' ? { json, modRevision: put.modRevision, revision: put.modRevision, lease: put.lease } : null
 
 const sessionOf = ({ json }: StoredVersion): StoredSession => (JSON.parse(json) as StoredSession | null) ?? {}
 
@@ -227,15 +237,16 @@ export class Sessions {
     const pending = { ...origin, version: null }
     this.#origins.set(session, pending)
     this.#lastWrites.set(id, pending)
+    const isLastCall = (): boolean => this.#lastWrites.get(id) === pending
     try {
-      const outcome = await this.calls.run((keys) => work(keys, { ...asked, wanted: wantedNow() }, origin.version))
+      const outcome = await this.calls.run((keys) => work(keys, { ...asked, wanted: wantedNow(), isLastCall }, origin.version))
       if (outcome === 'refused') return false
       // A renewal first asks for the time left, so a later logout can pass it. In call order, the renewal has succeeded.
-      if (outcome === 'gone') return this.#lastWrites.get(id) !== pending
+      if (outcome === 'gone') return !isLastCall()
       if (this.#origins.get(session) === pending) this.#origins.set(session, { ...pending, hasBeenStored: true, version: outcome })
       return true
     } finally {
-      if (this.#lastWrites.get(id) === pending) this.#lastWrites.delete(id)
+      if (isLastCall()) this.#lastWrites.delete(id)
     }
   }
 
@@ -288,7 +299,8 @@ export class Sessions {
       return versionWritten(json, await keys.transaction({ compare: [{ key, is: '>', lease: 0n }], success: [kept], failure }))
     }
     if (hasExpired(write)) return keys.delete(key).then(() => null)
-    return { json, modRevision: (await keys.put(key, json, { ttlMs: wanted.ttlMs })).revision, lease: 0n }
+    const { revision } = await keys.put(key, json, { ttlMs: wanted.ttlMs })
+    return { json, modRevision: revision, revision, lease: 0n }
   }
 
   /** Gives the key the wanted expiry, unless it has it. */
@@ -317,13 +329,23 @@ export class Sessions {
     const readLifetimeMs = this.lifetimeOf(sessionOf(read))
     for (;;) {
       const entry = await keys.get(id)
-      if (entry === null || condition?.accepts(entry.json()) === false) return 'gone'
+      if (entry === null) return this.#restore(keys, write, read)
+      if (condition?.accepts(entry.json()) === false) return 'gone'
       const current = versionOf(entry)
       if (isShorter(this.lifetimeOf(sessionOf(current)), readLifetimeMs)) return read
       const keptEndMs = isShorter(wanted.lifetimeMs, readLifetimeMs) ? 0 : ((await endOf(keys, current)) ?? 0)
       if (this.#lasts(current, keptEndMs, write)) return read
       if (await this.#setEnd(keys, write, current, Math.max(keptEndMs, wanted.storedEndMs))) return read
     }
+  }
+
+  /** Stores a session again that has expired during its request. As in connect-redis, a save does that and a touch does not. */
+  async #restore(keys: Namespace, { id: key, wanted, movesDate, isLastCall }: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
+    if (!movesDate || this.#format.checksStoredExpiry) return 'gone'
+    if (!(await hasExpiredUnchanged(keys, key, read)) || !isLastCall()) return 'gone'
+    const json = withExpiry(read.json, wanted.storedExpiryMs)
+    const success = [{ type: 'put', key, value: json, ttlMs: toTtlMs(wanted.storedEndMs - performance.now()) }] as const
+    return versionWritten(json, await keys.transaction({ compare: [{ key, createRevision: 0 }], success }))
   }
 
   /** Returns the new version, or null if `version` is no longer the stored one. */

@@ -1,8 +1,13 @@
 /**
- * Keeps a session from expiring between a request's read and its renewal. That renewal must not store a missing session again, because it
- * cannot tell an expiry from a logout. So the key is extended shortly before it ends. A request that ends sooner costs only a timer.
+ * Keeps the key of a Fastify session from expiring between a request's read and its save, which fails if the key is missing. The key is
+ * extended shortly before it ends. That prolongs no session, because the plugin and the store both refuse one whose stored date has passed.
+ *
+ * Ann's session has a `maxAge` of an hour, and ends at 12:00. At 11:59 she starts an upload that takes five minutes. At 11:59:45 the key
+ * `sessions/ann` is extended until 12:59, with its date unchanged. If the plugin saves at 12:04, it stores a new date, and she stays logged
+ * in. If it does not, as with `rolling: false`, her session has ended at 12:00.
+ *
+ * express-session ignores the stored date, so its keys are never extended in advance (see expired-sessions.ts).
  */
-import type { ServerResponse } from 'node:http'
 import type { Namespace } from '@balsa/kv'
 import { toTtlMs } from './adapter-store.js'
 import { expiryOf, hasOriginalMaxAge, isShorter, type StoredSession } from './session-json.js'
@@ -10,8 +15,8 @@ import type { Sessions } from './sessions.js'
 
 /** How long before its end a key is extended, at most. It allows for an election. */
 const MAX_LEAD_MS = 15_000
-/** How long a request may take if its end cannot be observed. */
-const UNOBSERVED_REQUEST_MS = 600_000
+/** How long a request may take. The plugin does not tell a store when one ends. */
+const MAX_REQUEST_MS = 600_000
 const MAX_RETRY_MS = 1000
 /** Node.js keeps a list for each delay until it has passed, even if its unreferenced timers are cleared. So long waits share one. */
 const MAX_TIMER_MS = 60_000
@@ -20,10 +25,8 @@ interface KeptSession {
   readonly id: string
   readonly lifetimeMs: number
   readonly leadMs: number
-  /** Returns the `performance.now()` until which the request needs the key. */
-  readonly neededUntilMs: () => number
-  /** Whether the end of the request will stop the checks. */
-  readonly isObserved: boolean
+  /** The `performance.now()` at which the cookie of the request expires. */
+  readonly neededUntilMs: number
   isWanted: boolean
   timer: NodeJS.Timeout | undefined
 }
@@ -32,53 +35,33 @@ const retryMsOf = ({ lifetimeMs }: KeptSession): number => Math.min(MAX_RETRY_MS
 
 export class SlowRequests {
   readonly #sessions: Sessions
-  /** The last read of each session whose request cannot be observed. */
-  readonly #unobserved = new Map<string, KeptSession>()
+  /** The last read of each session. */
+  readonly #kept = new Map<string, KeptSession>()
 
   constructor(sessions: Sessions) {
     this.#sessions = sessions
   }
 
-  /** For express-session, which renews in every request. The lifetime stops moving with the headers, so a stream cannot prolong it. */
-  keepDuring(response: ServerResponse, id: string, session: StoredSession): void {
-    let activeMs = performance.now()
-    const kept = this.#keep(true, id, session, () => (response.headersSent ? activeMs : (activeMs = performance.now())))
-    if (kept !== null) response.on('close', () => this.#stop(kept))
-  }
-
-  /**
-   * For @fastify/session, which tells a store neither its request nor whether it will renew. The session still ends at its stored date
-   * unless it does, so this is only for sessions that have one.
-   */
+  /** Does nothing for a session that has no `maxAge`, because only its key ends it. */
   keepAfterRead(id: string, session: StoredSession): void {
-    const readMs = performance.now()
-    if (hasOriginalMaxAge(session) && expiryOf(session) !== null) this.#keep(false, id, session, () => readMs)
-  }
-
-  #keep(isObserved: boolean, id: string, session: StoredSession, activeMs: () => number): KeptSession | null {
-    const lifetimeMs = this.#sessions.lifetimeOf(session)
-    if (!(lifetimeMs > 0)) return null
+    const [expiryMs, lifetimeMs] = [expiryOf(session), this.#sessions.lifetimeOf(session)]
+    if (!hasOriginalMaxAge(session) || expiryMs === null || !(lifetimeMs > 0)) return
     const leadMs = Math.min(MAX_LEAD_MS, lifetimeMs / 2)
-    const kept = { id, lifetimeMs, leadMs, neededUntilMs: () => activeMs() + lifetimeMs, isObserved, isWanted: true, timer: undefined }
-    const leftMs = (expiryOf(session) ?? 0) - Date.now()
-    if (!isObserved) {
-      const earlier = this.#unobserved.get(id)
-      if (earlier !== undefined) this.#stop(earlier)
-      this.#unobserved.set(id, kept)
-    }
-    // A touch does not move the stored date, so one that has long passed says nothing about the key.
-    this.#checkIn(leftMs > -lifetimeMs / 100 ? leftMs - leadMs : retryMsOf(kept), kept)
-    return kept
+    const kept = { id, lifetimeMs, leadMs, neededUntilMs: performance.now() + lifetimeMs, isWanted: true, timer: undefined }
+    const earlier = this.#kept.get(id)
+    if (earlier !== undefined) this.#stop(earlier)
+    this.#kept.set(id, kept)
+    this.#checkIn(expiryMs - Date.now() - leadMs, kept)
   }
 
   #stop(kept: KeptSession): void {
     clearTimeout(kept.timer)
     kept.isWanted = false
-    if (!kept.isObserved) this.#unobserved.delete(kept.id)
+    this.#kept.delete(kept.id)
   }
 
   #checkIn(delayMs: number, kept: KeptSession): void {
-    if (!kept.isObserved && delayMs > UNOBSERVED_REQUEST_MS) return this.#stop(kept)
+    if (delayMs > MAX_REQUEST_MS) return this.#stop(kept)
     const check = async (): Promise<void> => {
       // The request's own write reports a store that fails.
       const nextMs = await this.#sessions.calls.run((keys) => this.#extend(keys, kept)).catch(() => null)
@@ -96,7 +79,7 @@ export class SlowRequests {
     const { id: key, lifetimeMs, leadMs } = kept
     const entry = await keys.getWithTtl(key)
     if (entry === null || !kept.isWanted || isShorter(this.#sessions.lifetimeOf(entry.json()), lifetimeMs)) return null
-    const ttlMs = kept.neededUntilMs() - performance.now()
+    const ttlMs = kept.neededUntilMs - performance.now()
     if (ttlMs <= 0) return null
     if (entry.remainingMs > leadMs) return Math.min(ttlMs, entry.remainingMs - leadMs) + retryMsOf(kept)
     if (ttlMs <= entry.remainingMs + retryMsOf(kept)) return null

@@ -5,7 +5,7 @@ export const DIFFERENCES = {
   originalExpires: ['adapters.md', 'A renewal leaves the stored `originalExpires` alone'],
   unchanged: ['adapters.md', "A request that changes nothing never undoes another request's save or logout."],
   saveAlone: ['adapters.md', "In Express, `save` alone does not change a session's expiry."],
-  slowRequest: ['adapters.md', 'A session does not expire during a request that will renew it'],
+  slowRequest: ['adapters.md', 'In Fastify, saves it, as with `rolling: true` | Is kept.'],
   belowZero: ['rate-limits.md', 'Giving a hit back never takes a count below zero.'],
   earlyRefusal: ['rate-limits.md', 'A client can be refused early'],
   approximate: ['rate-limits.md', 'Counts are approximate.'],
