@@ -32,3 +32,10 @@ it('sends a request for a postponed read that fails, and for those that exceed t
   nextIteration()
   expect(await results).toEqual(['requested', 'read until 8', 'read until 11', 'requested'])
 })
+
+it('lets the event loop run after 20 gets of 5 microseconds, so that the writes beside them advance', () => {
+  const { time, run } = started()
+  const read = vi.fn(() => String((time.nowMs += 0.005)))
+  for (let gets = 0; gets < 200; gets++) void run(read)
+  expect(read.mock.calls.length).toBe(20)
+})

@@ -1,7 +1,10 @@
 import type { Clock } from '@balsa/raft'
 
-/** Reads wait for the next event-loop iteration once this much time has passed since this iteration's first read. */
-const YIELD_AFTER_MS = 1
+/**
+ * Reads wait for the next event-loop iteration once this much time has passed since this iteration's first read. A write takes several
+ * iterations, so a loop of gets delays it by several times this much.
+ */
+const YIELD_AFTER_MS = 0.1
 /** The time that the reads themselves may take in one iteration. A burst of them could otherwise wait for the disk for seconds. */
 const MAX_READING_MS = 4
 /** A read counts as at least this long, so that a loop also yields under a test's clock that stands still. */
