@@ -38,11 +38,15 @@ export class HeldOutput {
     return this.#writes.size > 0 || this.#heldSends.size > 0
   }
 
-  /** Whether ending the output now would lose bytes that could have left without the hold. */
+  /**
+   * Whether ending the output now would lose bytes that could have left if the store were instant. They need not have been written yet:
+   * express-session sends a response without a body only when its write has ended. Corked bytes would not have left.
+   */
   get isBehind(): boolean {
     if (!this.#isOpen()) return false
     const isCatchingUp = this.#output.writableLength > 0 && performance.now() < this.#lingersUntilMs
-    return this.#heldSends.size > 0 || this.#draining !== null || isCatchingUp
+    const isWaiting = this.#output.writableCorked === 0 ? this.isHolding : this.#heldSends.size > 0
+    return isWaiting || this.#draining !== null || isCatchingUp
   }
 
   holdUntil(write: Promise<unknown>): void {

@@ -163,6 +163,16 @@ describe('a connection that is ended during a hold', () => {
     await closing
   })
 
+  it.each<[string, Act, number]>([
+    ['sendStatus(204)', (_, response) => response.sendStatus(204), 204],
+    ['writeHead(303).end()', (_, response) => response.writeHead(303).end(), 303],
+  ])('still sends %s, which has no body, after an error', async (_, respond, status) => {
+    const fail: Act = (request) => request.next?.(new Error('no mail template'))
+    const { response, closing } = await responseAfter((request, sent) => [logIn(request, 'bob'), respond(request, sent)], fail)
+    expect([response.status, await response.text()]).toEqual([status, ''])
+    await closing
+  })
+
   const LONG = 'x'.repeat(16_000_000)
   const sendLong: Act = (request, response) => [logIn(request, 'bob'), response.send(LONG)]
 
