@@ -1,5 +1,8 @@
 /** What the session stores read and change in a session, as an object of its library or as stored JSON. */
 
+/** express-session computes `originalMaxAge` anew in each request, and loses the time between two readings of the clock. */
+const MAX_DRIFT_MS = 1000
+
 /** The part of a session that the stores read. */
 export interface StoredSession {
   /** The session expires when its cookie does. */
@@ -48,16 +51,26 @@ export function withExpiry(json: string, expiryMs: number | null): string {
   return JSON.stringify(session)
 }
 
-function withoutDates(json: string): string {
+/** Splits a session's JSON into its cookie's lifetime, and the rest without the dates. */
+function comparable(json: string): { readonly maxAgeMs: number | null; readonly rest: string } {
   const session = JSON.parse(json) as SessionJson | null
-  if (!session?.cookie) return json
+  if (!session?.cookie) return { maxAgeMs: null, rest: json }
   if ('maxAge' in session.cookie && 'encryptedSessionId' in session) session.expires = undefined
-  const cookie = { ...session.cookie, expires: undefined, originalExpires: undefined }
-  return JSON.stringify([cookie, { ...session, cookie: undefined }])
+  const cookie = { ...session.cookie, expires: undefined, originalExpires: undefined, originalMaxAge: undefined }
+  return { maxAgeMs: session.cookie.originalMaxAge ?? null, rest: JSON.stringify([cookie, { ...session, cookie: undefined }]) }
 }
 
-/** Whether two sessions are equal but for the cookie's dates, which move with every request. */
-export const isSameSession = (one: string, other: string): boolean => withoutDates(one) === withoutDates(other)
+/** Whether two sessions are equal but for the cookie's dates, which move with every request, and the drift of its lifetime. */
+export function isSameSession(oneJson: string, otherJson: string): boolean {
+  const [one, other] = [comparable(oneJson), comparable(otherJson)]
+  return one.rest === other.rest && isSameLifetime(one.maxAgeMs, other.maxAgeMs)
+}
+
+function isSameLifetime(oneMs: number | null, otherMs: number | null): boolean {
+  if (oneMs === otherMs) return true
+  if (oneMs === null || otherMs === null) return false
+  return Math.abs(oneMs - otherMs) <= MAX_DRIFT_MS && !isShorter(oneMs, otherMs) && !isShorter(otherMs, oneMs)
+}
 
 /** Allows for express-session, whose `originalMaxAge` loses a millisecond now and then. */
 export const isShorter = (lifetimeMs: number, thanMs: number): boolean => lifetimeMs < 0.99 * thanMs

@@ -450,6 +450,20 @@ describe('a slow request of Express with resave, whose session has expired meanw
   })
 })
 
+it.each([
+  { changeMs: -1, outcome: 'nobody' },
+  { changeMs: 1, outcome: 'nobody' },
+  { changeMs: 5000, outcome: 'ann' },
+])('with resave, a lifetime that is off by $changeMs ms counts as a change only if that is no drift', async ({ changeMs, outcome }) => {
+  const site = await siteOf({ library: 'Express with resave' })
+  await site.logIn()
+  await site.visit(async (session) => {
+    await site.visit((other) => call(other, 'destroy'))
+    Object.assign(session.cookie, { originalMaxAge: HOUR_MS + changeMs })
+  })
+  expect(await site.visit()).toBe(outcome)
+})
+
 it('adds no further slack to a copy of a Fastify session', async () => {
   const site = await siteOf({ library: 'Fastify' })
   await site.logIn()
