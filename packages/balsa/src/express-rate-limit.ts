@@ -29,12 +29,11 @@ const hitsOf = ({ value, remainingMs }: WithTtl<number>): ClientHits => ({
 const DEFAULT_WINDOW_MS = 60_000
 
 /**
- * Versions 2 to 5 look for `incr`, and without it say only "The store is not valid". They cannot be served, because they do not tell a
- * store their window. Later versions look for it too, from another file.
+ * Versions 2 to 5 count with `incr`, and without it say only "The store is not valid". They cannot be served, because they do not tell a
+ * store their window. Later versions never call it.
  */
-function explainOldVersion(): undefined {
-  if (!/express-rate-limit[\\/]lib[\\/]express-rate-limit\.js/.test(String(new Error('caller').stack))) return undefined
-  throw new BalsaError('INVALID', 'ExpressRateLimitStore needs express-rate-limit 6 or later', { hint: 'Upgrade express-rate-limit.' })
+function refuseOldVersion(_key: string, callback: (error: Error) => void): void {
+  callback(new BalsaError('INVALID', 'ExpressRateLimitStore needs express-rate-limit 6 or later', { hint: 'Upgrade express-rate-limit.' }))
 }
 
 let isVersionChecked = false
@@ -73,13 +72,8 @@ export class ExpressRateLimitStore {
   #windowMs: number | null = null
 
   static {
-    // On the prototype and with a setter, so that an application can still add an `incr` of its own.
-    Object.defineProperty(ExpressRateLimitStore.prototype, 'incr', {
-      get: explainOldVersion,
-      set(this: object, value: unknown) {
-        Object.defineProperty(this, 'incr', { value, writable: true })
-      },
-    })
+    // Left out of the class's type, so that a subclass can still declare an `incr` of its own.
+    Object.defineProperty(ExpressRateLimitStore.prototype, 'incr', { value: refuseOldVersion, writable: true, configurable: true })
   }
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressRateLimitStoreOptions = {}) {

@@ -111,6 +111,11 @@ const CHECKS = {
       rateLimit({ store: new ExpressRateLimitStore(stores[0]) })
       return assert.match((await once(process, 'warning'))[0].message, /needs express-rate-limit 6 or later/)
     }
+    if (/^express-rate-limit@[2-5]\./.test(spec)) {
+      const app = load('express')().use(rateLimit({ store: new ExpressRateLimitStore(stores[0]) }), sendOk)
+      const visitOld = await visitor(() => app)
+      return assert.fail(await (await visitOld('/')).text())
+    }
     const visit = await visitor((store) => {
       const app = load('express')()
       const limit = (minutes, more) =>

@@ -31,7 +31,7 @@ export async function versions(setup) {
     project.write('checks.mjs', readFileSync(new URL('library-checks.mjs', import.meta.url), 'utf8'))
     for (const library of libraries) {
       const run = () => project.run([process.execPath, 'checks.mjs', library])
-      if (library in REFUSED) await project.check(`${library} fails at the start`, () => assert.rejects(run(), REFUSED[library]))
+      if (library in REFUSED) await project.check(`${library} gives a clear error`, () => assert.rejects(run(), REFUSED[library]))
       else await project.check(`${library} ${WARNED.includes(library) ? 'gives a warning' : 'works'}`, run)
     }
   }
