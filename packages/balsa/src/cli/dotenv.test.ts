@@ -26,26 +26,20 @@ it.each([
   ['BALSA_SECRET: old\nBALSA_SECRET=a', 'a'],
   ['BALSA_SECRET="a\nb"\n', 'a\nb'],
 ])('reads the secret in %j', (text, secret) => {
-  expect(secretInDotenv(Buffer.from(text, 'latin1'), expect.unreachable)).toBe(secret)
+  expect(secretInDotenv(Buffer.from(text, 'latin1'))).toBe(secret)
 })
 
 it.each(['hid$den', '"hid$den"', 'hid#den', 'hidé', '"hid" BALSA_SECRET=den', '"hidden', 'hid\\den', '', '""'])(
   'refuses %j by its line, without quoting it',
   (value) => {
-    const read = () => secretInDotenv(Buffer.from(`A=1\nBALSA_SECRET=${value}\n`, 'latin1'), expect.unreachable)
+    const read = () => secretInDotenv(Buffer.from(`A=1\nBALSA_SECRET=${value}\n`, 'latin1'))
     expect(read).toThrow(/^line 2: /)
     expect(read).not.toThrow(/hid/)
   },
 )
 
-it('reads a tab before a comment as Node.js does, and warns that Compose differs', () => {
-  const warnings: string[] = []
-  expect(secretInDotenv(Buffer.from('A=1\nBALSA_SECRET=hidden\t# hidden too'), (text) => warnings.push(text))).toBe('hidden')
-  expect(warnings).toEqual([expect.stringMatching(/^line 2: .*Compose/)])
-  expect(warnings.join()).not.toContain('hidden')
-})
-
 it.each([
+  ['A=1\nBALSA_SECRET=hidden\t# hidden too', 'hidden'],
   ['DIR="C:\\data\\"\nBALSA_SECRET=hidden\nB="b"', 'hidden'],
   ['DIR="C:\\data\\"\nBALSA_SECRET="hidden=="', 'hidden=='],
   ['DIR="C:\\data\\"\nBALSA_SECRET="hidden"#comment\nCOLOR="#fff"', 'hidden'],
@@ -64,22 +58,14 @@ it.each([
   ['A=1\nBALSA_SECRET=hidden\ufeff\n', 'hidden'],
   ["A=1\nBALSA_SECRET=hidden's\ufeff\n", "hidden's"],
   ['A=1\nBALSA_SECRET=hidden\u0085\n', 'hidden\u0085'],
-])('reads the secret in %j, and warns that Compose differs', (text, secret) => {
-  const warnings: string[] = []
-  expect(secretInDotenv(Buffer.from(text), (warning) => warnings.push(warning))).toBe(secret)
-  expect(warnings).toEqual([expect.stringMatching(/^line 2: .*Compose/)])
-  expect(warnings.join()).not.toContain('hidden')
-})
-
-it.each([
   ['BALSA_SECRET=a\u3000b # c\u3000\r\n', 'a\u3000b'],
   ["BALSA_SECRET='\u3000a\u3000'\r", '\u3000a\u3000'],
-])('does not warn of the blanks in %j', (text, secret) => {
-  expect(secretInDotenv(Buffer.from(text), expect.unreachable)).toBe(secret)
+])('reads the secret in the unusual file %j', (text, secret) => {
+  expect(secretInDotenv(Buffer.from(text))).toBe(secret)
 })
 
 it.each(['utf8', 'utf16le'] as const)('reads %s with a byte order mark', (encoding) => {
-  expect(secretInDotenv(Buffer.from('\ufeffBALSA_SECRET=clé\r\n', encoding), expect.unreachable)).toBe('clé')
+  expect(secretInDotenv(Buffer.from('\ufeffBALSA_SECRET=clé\r\n', encoding))).toBe('clé')
 })
 
 it('sends nothing if --dotenv has no usable secret, even with one in the environment', async () => {

@@ -54,7 +54,8 @@ export interface CommonOptions {
     readonly file: string | undefined
     readonly dotenv?: string | undefined
     readonly variable: string | undefined
-    readonly warn: (message: string) => void
+    /** Prints only the first message that it gets. */
+    readonly warnOnce: (message: string) => void
   }
 }
 
@@ -98,8 +99,12 @@ function addressOptions(flags: CommonFlags, io: Io): Omit<CommonOptions, 'output
     if ((flags.user ?? cacert ?? cert ?? key) !== undefined || endpoints.some(isSecure))
       throw new UsageError('a peer port takes only the secret, which gives all rights: omit --user, https:// and certificates')
     if (flags.secretFile !== undefined && flags.dotenv !== undefined) throw new UsageError('pass --secret-file or --dotenv, not both')
-    const warn = (message: string): void => io.err(`balsactl: --dotenv: ${message}\n`)
-    const secret = { file: flags.secretFile, dotenv: flags.dotenv, variable: variable(io, 'BALSA_SECRET'), warn }
+    let hasWarned = false
+    const warnOnce = (message: string): void => {
+      if (!hasWarned) io.err(`balsactl: ${message}\n`)
+      hasWarned = true
+    }
+    const secret = { file: flags.secretFile, dotenv: flags.dotenv, variable: variable(io, 'BALSA_SECRET'), warnOnce }
     return { endpoints, secure: false, login: null, tls, secret }
   }
   const login = readLogin(flags.user, io)

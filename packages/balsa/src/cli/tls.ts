@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
 import { normalizePem, pemFault, type PemKind, readTextFileSync, type TlsOptions } from '@balsa/host'
-import { pskClientConnect } from '@balsa/host/internal'
+import { type Connect, observeRejection, pskClientConnect } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
 import type { DialOptions } from '../http2-dialer.js'
-import { secretInDotenv } from './dotenv.js'
+import { DOTENV_HINT, secretInDotenv } from './dotenv.js'
 import type { CommonOptions, TlsFlags } from './options.js'
 import { UsageError } from './text.js'
 
@@ -44,18 +44,31 @@ export function memberTls({
   return secure ? read : null
 }
 
-function readSecret({ file, dotenv, variable, warn }: NonNullable<CommonOptions['secret']>): DialOptions {
-  if (dotenv !== undefined) return dialWith(`--dotenv ${dotenv}`, () => secretInDotenv(readFileSync(dotenv), warn))
-  if (file !== undefined) return dialWith('--secret-file', () => readTextFileSync(file).trim())
-  if (variable) return dialWith('BALSA_SECRET', () => variable)
+function readSecret({ file, dotenv, variable, warnOnce }: NonNullable<CommonOptions['secret']>): DialOptions {
+  if (dotenv !== undefined) {
+    const connect = connectWith(`--dotenv ${dotenv}`, () => secretInDotenv(readFileSync(dotenv)))
+    return { connect: reportingRefusals(connect, () => warnOnce(`--dotenv ${dotenv}: a member refused the secret. ${DOTENV_HINT}`)) }
+  }
+  if (file !== undefined) return { connect: connectWith('--secret-file', () => readTextFileSync(file).trim()) }
+  if (variable) return { connect: connectWith('BALSA_SECRET', () => variable) }
   throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file, or --dotenv .env")
 }
 
-function dialWith(source: string, secret: () => string): DialOptions {
+function connectWith(source: string, secret: () => string): Connect {
   try {
-    return { connect: pskClientConnect(secret()) }
+    return pskClientConnect(secret())
   } catch (error) {
     throw new UsageError(`${source}: ${messageOf(error)}`)
+  }
+}
+
+/** Calls `onRefusal` whenever a member has been reached, and has refused the handshake. */
+function reportingRefusals(connect: Connect, onRefusal: () => void): Connect {
+  return (target, onReady) => {
+    const socket = connect(target, onReady)
+    const isRejected = observeRejection(socket)
+    const onError = (): void => void (isRejected() && onRefusal())
+    return socket.once('error', onError).once('secureConnect', () => socket.off('error', onError))
   }
 }
 

@@ -205,6 +205,15 @@ describe('clients at the peer port', { timeout: 60_000 }, () => {
     await writeFile(file, other)
     for (const line of ['status', 'get k', 'user list'])
       expect(JSON.stringify(await ctl(`${line} --secret-file ${file} --timeout 700ms`))).toContain('did not accept the secret')
+    for (const [value, line, hints] of [
+      [other, 'status', 1],
+      [other, 'get k', 1],
+      [secret, 'get k', 0],
+    ] as const) {
+      await writeFile(file, `BALSA_SECRET='${value}'\n`)
+      const { err } = await ctl(`${line} --dotenv ${file} --timeout ${hints === 0 ? '30s' : '700ms'}`)
+      expect([err.split('Docker Compose').length - 1, err.includes(value)], err).toEqual([hints, false])
+    }
     expect((await run(['status', '--endpoints', `peer://${members['a']}`])).err).toContain('set BALSA_SECRET')
   })
 })
