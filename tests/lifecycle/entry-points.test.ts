@@ -122,6 +122,17 @@ describe.each(REAL)('%s', (entryPoint) => {
       expect(metrics).toMatch(line)
   })
 
+  it.each(['close', 'a fatal error'])('does not report that it leads after %s', async (cause) => {
+    const site = await nodeSite(entryPoint)
+    const node = await site.start('m1', { alone: true })
+    await node.add()
+    await (cause === 'close' ? node.close() : site.erase('m1'))
+    await node.stopped
+    expect(site.log()).toMatch(/"role":"follower".*the member has stopped/)
+    // A store that has stopped may refuse to report its status.
+    expect((await node.view().catch(() => null))?.isLeader).not.toBe(true)
+  })
+
   it('lets a wiped member rejoin after replaceMember, even if it first started while its peers were down', async () => {
     const site = await nodeSite(entryPoint)
     await Promise.all((await startAll(site)).map((node) => node.close()))

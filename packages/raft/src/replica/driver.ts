@@ -1,4 +1,4 @@
-import { type CoreEvent, type Effects, type Input, NO_EFFECTS, type PersistEffect } from '../core/effects.js'
+import { type CoreEvent, type Effects, type Input, NO_EFFECTS, type PersistEffect, type Role } from '../core/effects.js'
 import { BalsaError, invariant } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock, Random } from '../ports/clock.js'
@@ -116,6 +116,8 @@ export class Driver<Result> {
   readonly #options: ResolvedReplicaOptions
   /** The last term in which this process led. */
   #ledTerm: Term | null = null
+  /** The role in the last `role` event. */
+  #reportedRole: Role | null = null
   /** Until this time, the leader sends entries without delay for the watches on this member. */
   #noDelayUntilMs = -Infinity
   readonly #work = new WorkInFlight()
@@ -201,6 +203,15 @@ export class Driver<Result> {
 
   get running(): boolean {
     return this.#running
+  }
+
+  /** The core's role, except that a stopped member does not lead. */
+  get role(): Role {
+    return !this.#running && this.core.role === 'leader' ? 'follower' : this.core.role
+  }
+
+  get leaderId(): MemberId | null {
+    return !this.#running && this.core.role === 'leader' ? null : this.core.leaderId
   }
 
   /** Starts the transport, which then delivers messages from peers. */
@@ -294,6 +305,8 @@ export class Driver<Result> {
     this.guards.stop()
     for (const watcher of [...this.watchers]) watcher()
     this.watchers.clear()
+    if (this.#reportedRole === 'leader' || this.core.role === 'leader')
+      this.events.emit({ type: 'role', role: this.role, term: this.core.term, leaderId: this.leaderId, reason: 'the member has stopped' })
   }
 
   /** Resolves when all tracked work has ended. */
@@ -508,7 +521,10 @@ export class Driver<Result> {
         this.events.emit({ type: 'membership', index: event.index, configuration: event.configuration })
         return
       case 'role':
+        // A listener of an earlier event may have closed the replica.
+        if (!this.#running) return
         if (event.role !== 'leader') this.#sender.releaseAll()
+        this.#reportedRole = event.role
         this.events.emit(event)
         return
       case 'truncated':

@@ -6,6 +6,7 @@ import { type AbortSignalLike, offAbort, onAbort } from '../base/abort-listeners
 
 /** An event for logs and metrics. Correctness must not depend on receiving it. */
 export type ReplicaEvent =
+  /** The role, the term or the leader has changed. A leader that stops becomes a follower without a leader. */
   | { readonly type: 'role'; readonly role: Role; readonly term: Term; readonly leaderId: MemberId | null; readonly reason: string }
   /** The latest commit index. Commits that happen together share one event. */
   | { readonly type: 'commit'; readonly index: LogIndex }
@@ -50,6 +51,8 @@ export class EventHub {
   readonly #clock: Clock
   readonly #listeners = new Map<ReplicaEventType, Set<Listener>>()
   readonly #streams = new Set<EventStream>()
+  /** The event that is being delivered, and those that its listeners have caused. */
+  #pending: ReplicaEvent[] = []
   #closed = false
 
   constructor(clock: Clock) {
@@ -80,7 +83,14 @@ export class EventHub {
     return this.#streams.size > 0 || (this.#listeners.get(type)?.size ?? 0) > 0
   }
 
+  /** An event that a listener causes, as by calling `close`, is delivered once every listener has got the current one. */
   emit(event: ReplicaEvent): void {
+    if (this.#pending.push(event) > 1) return
+    for (const next of this.#pending) this.#deliver(next)
+    this.#pending = []
+  }
+
+  #deliver(event: ReplicaEvent): void {
     for (const stream of this.#streams) stream.push(event)
     const listeners = this.#listeners.get(event.type)
     if (listeners === undefined) return

@@ -365,9 +365,9 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return { [Symbol.dispose]: () => void listeners.delete(listener) }
   }
 
-  /** This member's Raft role, without the cost of `status()`. */
+  /** This member's Raft role, without the cost of `status()`. A leader that has stopped is a `follower`. */
   get role(): Role {
-    return this.#driver.core.role
+    return this.#driver.role
   }
 
   /** This member's Raft term, without the cost of `status()`. */
@@ -387,7 +387,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   /** The leader's id, or null if none is known, without the cost of `status()`. */
   get leaderId(): MemberId | null {
-    return this.#driver.core.leaderId
+    return this.#driver.leaderId
   }
 
   /**
@@ -442,21 +442,21 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   /** Returns this member's view of itself and the cluster. */
   status(): ReplicaStatus {
-    const { core, applyLoop, reads, stalls, droppedMessages } = this.#driver
+    const { core, applyLoop, reads, stalls, droppedMessages, role, leaderId } = this.#driver
     const { lastIndex } = core
     return {
       state: this.#state,
       id: core.id,
-      role: core.role,
+      role,
       term: core.term,
-      leaderId: core.leaderId,
+      leaderId,
       commitIndex: core.commitIndex,
       appliedIndex: applyLoop.appliedIndex,
       firstIndex: core.firstIndex,
       lastIndex,
       snapshotIndex: core.snapshotMeta?.index ?? ZERO_INDEX,
       configuration: core.configuration,
-      peers: core.peers().map((peer) => ({
+      peers: (role === core.role ? core.peers() : []).map((peer) => ({
         ...peer,
         lag: Math.max(0, lastIndex - peer.matchIndex),
         ...(stalls.isPeerStalled(peer.id) ? { stalled: true } : {}),

@@ -16,7 +16,7 @@ export interface ReplicaStatus {
   readonly state: 'running' | 'closing' | 'closed' | 'failed'
   /** This member's id. */
   readonly id: MemberId
-  /** This member's Raft role. */
+  /** This member's Raft role. A leader that has stopped is a `follower`. */
   readonly role: Role
   /** This member's Raft term. */
   readonly term: Term
