@@ -1,10 +1,13 @@
 /** Tests `Replica.open` with state on disk, its backups, and the calls that operate it. */
+import { randomUUID } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { BalsaError } from '@balsa/raft'
+import { FAIL } from '@balsa/raft/internal'
 import { SILENT_LOGGER } from '@balsa/server'
 import { run } from './cli/cli.test-support.js'
 import type {
@@ -236,6 +239,105 @@ describe('backups', () => {
     expect(await readdir(directory)).toEqual(['a'])
     expect(await readdir(pathOf('a'))).not.toContain('snapshot-local.tmp')
     expect(await replica.read(null)).toBe(1)
+  })
+
+  it('remove the partial file that a killed backup to the same path has left, and no other', async () => {
+    const others = ['backup.part', 'backup.notes.part', `backup2.${randomUUID()}.part`, `backup.old.${randomUUID()}.part`]
+    for (const name of [...others, `backup.${randomUUID()}.part`]) writeFileSync(pathOf(name), 'half')
+    await Replica.createBackup(pathOf('backup'), [COMMAND])
+    expect((await readdir(directory)).sort()).toEqual(['backup', ...others].sort())
+  })
+
+  it('both succeed if two to the same path overlap', async () => {
+    async function* overtaken(): AsyncGenerator<Uint8Array> {
+      yield Buffer.from('4')
+      await Replica.createBackup(pathOf('backup'), [Buffer.from('7')])
+      yield Buffer.from('2')
+    }
+    await Replica.createBackup(pathOf('backup'), overtaken())
+    expect(await readdir(directory)).toEqual(['backup'])
+    await restore()
+    expect(await (await open('a')).read(null)).toBe(42)
+  })
+
+  it('end their snapshot before close closes the state machine', async () => {
+    const calls: string[] = []
+    const machine = new FileCounter(pathOf('a.json'))
+    machine.durable.close = () => void calls.push('close')
+    machine.snapshot = async function* () {
+      calls.push('begin')
+      try {
+        while (!calls.includes('close')) yield COMMAND
+      } finally {
+        calls.push('end')
+      }
+    }
+    const replica = await open('a', { stateMachine: () => machine })
+    const backup = replica.backup(pathOf('backup')).catch((error: unknown) => error)
+    await expect.poll(() => calls, { timeout: 20_000 }).toContain('begin')
+    await replica.close()
+    expect(await backup).toMatchObject({ code: 'STOPPED' })
+    expect(calls).toEqual(['begin', 'end', 'close'])
+    expect((await readdir(directory)).filter((name) => name.startsWith('backup'))).toEqual([])
+  })
+})
+
+describe('a leader that stops', () => {
+  const fail = (): never => {
+    throw new Error('the disk is broken')
+  }
+  const ways: Record<string, (replica: Counting, machine: FileCounter) => Promise<unknown>> = {
+    close: (replica) => replica.close(),
+    'a throw in apply': (replica, machine) => {
+      machine.apply = fail
+      return replica.propose(COMMAND)
+    },
+    'a throw in flush': (replica, machine) => {
+      machine.durable.flush = fail
+      return add(replica, 100)
+    },
+  }
+
+  it.each(Object.entries(ways))('through %s reports that it no longer leads', async (_way, stop) => {
+    const machine = new FileCounter(pathOf('a.json'))
+    const replica = await open('a', { stateMachine: () => machine })
+    const seen: unknown[] = []
+    replica.on('role', ({ role, leaderId }) => seen.push([role, leaderId, replica.role]))
+    const streamed = (async () => {
+      const types: string[] = []
+      for await (const { type } of replica.events()) types.push(type)
+      return types
+    })()
+    await stop(replica, machine).catch(() => undefined)
+    await replica.closed
+    expect(seen).toEqual([['follower', null, 'follower']])
+    expect((await streamed).at(-1)).toBe('role')
+    expect(replica.status()).toMatchObject({ role: 'follower', leaderId: null, peers: [] })
+    expect(replica.metrics()).toContain('balsa_role{role="leader"} 0')
+  })
+
+  it('in a listener of its election reports that last, to every listener', async () => {
+    const [a, b] = await openThree()
+    await a.transferLeadership('a')
+    const roles: string[] = []
+    b.on('role', ({ role }) => role === 'leader' && void b.close({ timeoutMs: 0 }))
+    b.on('role', ({ role }) => roles.push(role))
+    await a.transferLeadership('b', { timeoutMs: 1000 }).catch(() => undefined)
+    await b.closed
+    expect(roles.slice(-2)).toEqual(['leader', 'follower'])
+  })
+})
+
+describe('a pending read', () => {
+  // The first is the error of a member whose directories are both an older copy, and the second that of one with another disk.
+  it.each(['CORRUPT', 'DISK_REPLACED'] as const)('gets the advice of closed when the member stops with %s', async (code) => {
+    const [a, b, c] = await openThree()
+    await Promise.all([b.close(), c.close()])
+    const pending = a.waitFor('caught-up').catch((error: unknown) => error)
+    a[FAIL](new BalsaError(code, 'a peer knows more of this member than its directory holds'))
+    const reason = await a.closed
+    expect(reason?.hint).toContain('replaceMember("a")')
+    expect(await pending).toMatchObject({ code: 'STOPPED', hint: reason?.hint })
   })
 })
 

@@ -20,8 +20,7 @@ export async function saveRemoteBackup(
   try {
     // After a linearizable read, this member has applied every acknowledged write.
     await client.call(KVService.methods.Range, { key: Uint8Array.of(0), serializable: request.stale }, { signal })
-    const file = { flag: 'wx', mode: 0o600, flush: true }
-    return await publishBackup(request.path, (partial) => writeFile(partial, snapshotBytes(client, { signal }), file))
+    return await publishBackup(request.path, (file) => writeFile(file, snapshotBytes(client, { signal })))
   } finally {
     await client.close()
   }

@@ -8,17 +8,21 @@ import { machineBackupHeader } from '../replicate/backup-format.js'
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
+/** The iterators that backups have begun and not yet ended. */
+export type OpenSnapshots = Set<AsyncGenerator<Uint8Array, void>>
+
 /** Streams the state machine's snapshot into the file. It needs no space in the data directory, and holds no `exactlyOnce` sessions. */
 export async function backUpReplica(
   replica: Replica,
   machine: Pick<StateMachine, 'snapshot'>,
   request: BackupRequest,
+  open: OpenSnapshots,
 ): Promise<BackupInfo> {
   const { path, stale, timeoutMs } = request
   if (replica.status().configuration.witnesses.includes(replica.id))
     throw new BalsaError('UNAVAILABLE', 'backup: this member is a witness: it holds no data', { hint: 'Ask another member.' })
   await (stale ? replica[RECOVERY].wait({ timeoutMs }) : replica.waitFor('caught-up', { timeoutMs }))
-  return saveBackup(path, () => capture(replica, machine))
+  return saveBackup(path, () => capture(replica, machine, open))
 }
 
 /** Saves a state that no cluster has held yet. It counts as the first entry of the log. */
@@ -44,20 +48,21 @@ interface Capture {
 
 const stopped = (): BalsaError => new BalsaError('STOPPED', 'backup: this replica has stopped', { hint: 'Ask another member.' })
 
-async function* capture(replica: Replica, machine: Pick<StateMachine, 'snapshot'>): AsyncGenerator<Uint8Array> {
+async function* capture(replica: Replica, machine: Pick<StateMachine, 'snapshot'>, open: OpenSnapshots): AsyncGenerator<Uint8Array> {
   if (replica.status().state !== 'running') throw stopped()
   const { chunks, first } = await new Promise<Capture>((resolve, reject) => {
     void replica.closed.then(() => reject(stopped()))
     replica[APPLY_LOOP].whenIdle((point) => {
       const begun = withHeader(machineBackupHeader(point), () => machine.snapshot())
+      open.add(begun)
       resolve({ chunks: begun, first: begun.next() })
     })
   })
   try {
     for (let next = await first; next.done !== true; next = await chunks.next()) yield next.value
   } finally {
-    await chunks.return()
+    await chunks.return().finally(() => open.delete(chunks))
   }
-  // A state machine whose files were closed meanwhile may have ended its chunks early.
+  // A member that stops ends the chunks early.
   if (replica.status().state !== 'running') throw stopped()
 }

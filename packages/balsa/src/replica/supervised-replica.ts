@@ -15,6 +15,7 @@ import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded
 import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
 import type { OperatingCalls } from './operating-options.js'
+import type { OpenSnapshots } from './replica-backup.js'
 import type { ReplicaFront } from './replica-front.js'
 
 interface Parts {
@@ -41,6 +42,8 @@ export class SupervisedReplica {
   /** Registrations and settings to apply again to each reopened replica. */
   readonly #setups = new Map<unknown, (replica: Replica) => void>()
   readonly #line: ProposalLine
+  /** The state machine's snapshots that backups are reading. */
+  readonly #openSnapshots: OpenSnapshots = new Set()
   #current: Replica
   #fatal: BalsaError | null = null
 
@@ -54,6 +57,8 @@ export class SupervisedReplica {
     this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
     const closed = lifecycle.stopped.then(async (error) => {
       this.#fatal = error
+      // The state machine closes its files next, so end the snapshots that read them.
+      await Promise.allSettled([...this.#openSnapshots].map((chunks) => chunks.return()))
       await parts.beforeUnlock()
       // Ignore a failure to unlock: `closed` must never reject, and the next startup removes a stale lock.
       await lock.close().catch(() => undefined)
@@ -88,7 +93,7 @@ export class SupervisedReplica {
     const request = backupRequest(path, options, this.#parts.deadlineMs)
     const { backUpReplica } = await import('./replica-backup.js')
     const { replica, machine } = this.#parts.lifecycle.front
-    return this.#guard(backUpReplica(replica, machine, request))
+    return this.#guard(backUpReplica(replica, machine, request, this.#openSnapshots))
   }
 
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {
@@ -167,8 +172,10 @@ export class SupervisedReplica {
     return call.catch((error: unknown) => {
       if (!(error instanceof BalsaError) || error.code !== 'STOPPED' || !(error.cause instanceof BalsaError)) throw error
       const cause = this.#fatal ?? error.cause
-      if (!this.#parts.lifecycle.reopensAfter(cause))
-        throw new BalsaError('STOPPED', `this replica has stopped: ${cause.message}`, { cause, hint: cause.hint ?? error.hint })
+      if (!this.#parts.lifecycle.reopensAfter(cause)) {
+        const fatal = this.#fatal ?? this.#parts.lifecycle.withAdvice(cause)
+        throw new BalsaError('STOPPED', `this replica has stopped: ${fatal.message}`, { cause: fatal, hint: fatal.hint ?? error.hint })
+      }
       const code = performance.now() >= (options?.untilMs ?? Infinity) ? 'DEADLINE' : 'NO_LEADER'
       throw new BalsaError(options?.signal?.aborted === true ? 'ABORTED' : code, 'this member is repairing its storage', { cause })
     })

@@ -129,6 +129,11 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     return !this.#stop.aborted && (rejoins || (reopens !== false && isCurable))
   }
 
+  /** Adds the advice of `stopped` to the error that has ended the run. Pending calls fail before `stopped` resolves. */
+  withAdvice(error: BalsaError): BalsaError {
+    return withDamageAdvice(this.#options, this.#current.run.explain(error))
+  }
+
   /** Resolves when the member takes part in consensus. Nothing stays open if it fails. */
   async start(): Promise<void> {
     const { signal, discovery, waitsAtStart = false } = this.#options

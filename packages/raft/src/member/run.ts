@@ -287,8 +287,13 @@ export class Run implements RunContext {
     // Check whether the directory is gone, because a write may fail before the directory watch notices.
     if ((reason.code === 'IO_ERROR' || isDamage(reason)) && (await isGone(fileSystem, directory))) return directoryGone(this.#subject)
     await this.#repair.remember(reason)
+    return this.explain(reason)
+  }
+
+  /** Replaces a peer's refusal with an error that names this member and says what to do. Returns any other error as it is. */
+  explain(reason: BalsaError): BalsaError {
     if (reason.code === 'REMOVED') return removed(this.#subject, reason)
-    return reason.code === 'DISK_REPLACED' ? diskReplaced(this.#subject, replica.status().lastIndex > 0, reason) : reason
+    return reason.code === 'DISK_REPLACED' ? diskReplaced(this.#subject, this.consensus.replica.status().lastIndex > 0, reason) : reason
   }
 
   /** Runs every `onClose` step, and then throws the first failure. Idempotent. */
