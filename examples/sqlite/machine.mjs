@@ -1,10 +1,10 @@
 // The state machine: a SQLite database that stores each request's rows, its result and its log index in one transaction.
 import { hash, randomUUID } from 'node:crypto'
-import { createReadStream, mkdirSync, rmSync } from 'node:fs'
+import { createReadStream, existsSync, mkdirSync, rmSync } from 'node:fs'
 import { open, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { backup, DatabaseSync } from 'node:sqlite'
-import { asResult, Reader, Writer } from './sandbox.mjs'
+import { asResult, BUSY_TIMEOUT_MS, Reader, Writer } from './sandbox.mjs'
 
 const KEPT_REQUESTS = 1_000_000
 const SCHEMA = `
@@ -22,11 +22,12 @@ export class SqlMachine {
   constructor(directory) {
     this.#file = join(directory, 'state.db')
     this.#scratch = join(directory, 'scratch')
+    const appliedIndex = readAppliedIndex(this.#file)
     rmSync(this.#scratch, { recursive: true, force: true })
     mkdirSync(this.#scratch, { recursive: true })
     this.#open()
     this.durable = {
-      appliedIndex: this.#writer.db.prepare('SELECT log_index FROM _balsa_applied').get()?.log_index ?? 0,
+      appliedIndex,
       flush: () => this.#flush(),
       close: () => this.#close(),
     }
@@ -120,9 +121,21 @@ export class SqlMachine {
   }
 }
 
+// Index 0 tells the replica that the database is empty. Tables that did not come from the log would exist only on this member.
+function readAppliedIndex(file) {
+  if (!existsSync(file)) return 0
+  using db = new DatabaseSync(file, { timeout: BUSY_TIMEOUT_MS })
+  const tables = db.prepare("SELECT name FROM sqlite_master WHERE type IN ('table', 'view')").all()
+  const index = tables.some(({ name }) => name === '_balsa_applied')
+    ? db.prepare('SELECT log_index FROM _balsa_applied').get()?.log_index
+    : 0
+  if (index > 0 || tables.every(({ name }) => name.startsWith('_balsa_'))) return index ?? 0
+  throw new Error(`${file} has tables, but no applied index. Move it away, and import it with import.mjs: see README.md`)
+}
+
 // The read transaction begins before the first await, and pins the state while another thread copies it.
 async function copyAsOfNow(file, copy) {
-  using db = new DatabaseSync(file, { readOnly: true })
+  using db = new DatabaseSync(file, { readOnly: true, timeout: BUSY_TIMEOUT_MS })
   db.exec('BEGIN; SELECT * FROM _balsa_applied')
   await backup(db, copy)
 }

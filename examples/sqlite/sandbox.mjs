@@ -2,6 +2,8 @@
 import { constants, DatabaseSync } from 'node:sqlite'
 
 const LIMITS = { length: 4 * 2 ** 20, sqlLength: 100_000, exprDepth: 200 }
+// How long to wait for another program's lock, such as that of a checkpoint.
+export const BUSY_TIMEOUT_MS = 60_000
 const actions = (...names) => new Set(names.map((name) => constants[`SQLITE_${name}`]))
 const WRITES = actions('INSERT', 'UPDATE', 'DELETE')
 const SCHEMA_CHANGES = actions('CREATE_TABLE', 'ALTER_TABLE', 'DROP_TABLE', 'CREATE_INDEX', 'DROP_INDEX', 'REINDEX', 'DROP_TEMP_TRIGGER')
@@ -11,6 +13,7 @@ const LOCAL = /^(pragma_.*|dbstat|bytecode|tables_used|sqlite_(stmt|dbpage|memst
 // SQLite marks these as deterministic, although they accept 'now' and 'localtime'.
 const CLOCKS = ['date', 'time', 'datetime', 'julianday', 'unixepoch', 'strftime', 'timediff']
 const DETERMINISTIC = 0x800
+const DIRECT_ONLY = 0x80000
 const REQUEST_ERRORS = { ERROR: 1, TOOBIG: 18, CONSTRAINT: 19, MISMATCH: 20, AUTH: 23, RANGE: 25 }
 
 // Turns a request's mistake into a result. An error that only this member may have, such as a full disk, must stop it instead.
@@ -21,6 +24,14 @@ export function asResult(error) {
 
 function refuse(reason) {
   throw new Error(reason)
+}
+
+// The replacement has the original's flags and number of arguments. SQLite checks a new schema against the replacements, but reads it from
+// the file with the originals. If they differed, it could commit an index that makes the database unreadable.
+function replaceFunction(db, { name, narg, flags }) {
+  const options = { varargs: narg < 0, deterministic: Boolean(flags & DETERMINISTIC), directOnly: Boolean(flags & DIRECT_ONLY) }
+  const replacement = () => refuse(`${name}() may differ between members: pass a parameter`)
+  db.function(name, options, Object.defineProperty(replacement, 'length', { value: Math.max(0, narg) }))
 }
 
 function prepare(db, request) {
@@ -52,7 +63,7 @@ function isRead(action, first, second) {
 
 export class Reader {
   constructor(file) {
-    this.db = new DatabaseSync(file, { readOnly: true, limits: LIMITS })
+    this.db = new DatabaseSync(file, { readOnly: true, limits: LIMITS, timeout: BUSY_TIMEOUT_MS })
     this.db.setAuthorizer(authorizer(isRead))
   }
 
@@ -73,7 +84,7 @@ export class Writer {
   #hasChangedSchema = false
 
   constructor(file, schema) {
-    this.db = new DatabaseSync(file, { limits: LIMITS, defensive: true })
+    this.db = new DatabaseSync(file, { limits: LIMITS, defensive: true, timeout: BUSY_TIMEOUT_MS })
     this.db.exec(`PRAGMA journal_mode = WAL; ${schema}`)
     this.#configure()
   }
@@ -82,9 +93,8 @@ export class Writer {
     const { db } = this
     db.exec('PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216; CREATE TEMP TABLE _balsa_reset (unused)')
     // Replace the functions whose results vary. The authorizer would miss them in a column's DEFAULT.
-    for (const { name, type, flags } of db.prepare('PRAGMA function_list').all()) {
-      if (type === 's' && (!(flags & DETERMINISTIC) || CLOCKS.includes(name)))
-        db.function(name, { varargs: true, deterministic: true }, () => refuse(`${name}() may differ between members: pass a parameter`))
+    for (const original of db.prepare('PRAGMA function_list').all()) {
+      if (original.type === 's' && (!(original.flags & DETERMINISTIC) || CLOCKS.includes(original.name))) replaceFunction(db, original)
     }
     this.#guardTables()
   }

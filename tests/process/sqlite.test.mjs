@@ -42,6 +42,9 @@ async function serviceIn(t, data) {
   return service
 }
 
+const runSql = (file, sql) =>
+  succeed(['node', '-e', "new (require('node:sqlite').DatabaseSync)(process.argv[1]).exec(process.argv[2])", file, sql], { cwd })
+
 const restore = (file, data) =>
   succeed(['node', 'node_modules/balsa/packages/balsa/bin/balsactl.js', 'snapshot', 'restore', file, '--data-dir', `${data}/a/raft`], {
     cwd,
@@ -49,6 +52,20 @@ const restore = (file, data) =>
 
 test("the SQL example's state machine keeps members equal, whatever a request contains", async () => {
   assert.match(await succeed([...NODE, join(root, 'tests/process/sqlite/machine-checks.mjs')]), /fail 0/)
+})
+
+test('the SQL example refuses every statement that plain SQLite refuses', async () => {
+  assert.match(await succeed([...NODE, join(root, 'tests/process/sqlite/plain-sqlite-checks.mjs')]), /fail 0/)
+})
+
+test('the SQL example does not start on a database that was copied into its directory', async () => {
+  mkdirSync(join(cwd, 'copied/a/sql'), { recursive: true })
+  await runSql('copied/a/sql/state.db', 'CREATE TABLE old AS SELECT 7 AS n')
+  const ports = await freePorts(6)
+  const settings = ['DATA=copied', `HTTP_PORTS=${ports.slice(0, 3)}`, `PEER_PORTS=${ports.slice(3)}`]
+  const { code, err } = await execute('env', [...settings, 'node', 'server.mjs', 'a'], { cwd })
+  assert.equal(code, 1)
+  assert.match(err, /no applied index.*import\.mjs/)
 })
 
 test('the SQL example names the Node.js that it needs', async () => {
@@ -59,9 +76,7 @@ test('the SQL example names the Node.js that it needs', async () => {
 })
 
 test("the commands of the SQL example's page work, on an imported database", async (t) => {
-  const create =
-    "new sqlite.DatabaseSync('app.db').exec('PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; CREATE TABLE old AS SELECT 7 AS n')"
-  await succeed(['node', '-e', `const sqlite = require('node:sqlite'); ${create}`], { cwd })
+  await runSql('app.db', 'PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; CREATE TABLE old AS SELECT 7 AS n')
   await succeed(['node', 'import.mjs', 'app.db', 'app.backup'], { cwd })
   await restore('app.backup', 'imported')
   const service = await serviceIn(t, 'imported')
@@ -73,7 +88,7 @@ test("the commands of the SQL example's page work, on an imported database", asy
   for (const name of NAMES) assert.deepEqual(await service.rows(name, 'SELECT n FROM old'), [{ n: 7 }])
 })
 
-test("the Replica guide's machines keep their votes across a restart, and its test passes", async () => {
+test("the Replica guide's machines keep their votes across a restart and refuse others, and its test passes", async () => {
   const [port] = await freePorts(1)
   const run = (code) => {
     writeFileSync(join(cwd, 'guide.mjs'), code.replace('7001', port).replaceAll("'data/", "'guide/"))
@@ -86,6 +101,9 @@ test("the Replica guide's machines keep their votes across a restart, and its te
   assert.equal(await run(onDisk), 'ok 1\n')
   assert.equal(await run(onDisk.replace('voter-17', 'voter-18')), 'ok 2\n')
   assert.match(await run(codeOf('docs/replica.md#test-it', 'js')), /a wiped member gets all votes/)
+  rmSync(join(cwd, 'guide/a/raft'), { recursive: true })
+  await runSql('guide/a/state/votes.db', 'DROP TABLE applied')
+  await assert.rejects(run(onDisk), /no applied index: import them with Replica.createBackup/)
 })
 
 /** Adds rows at every member while `fault` runs and the cluster recovers, and sends each request twice. Returns the rows' ids. */

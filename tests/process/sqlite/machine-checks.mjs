@@ -1,10 +1,13 @@
 /** Checks the state machine of examples/sqlite. sqlite.test.mjs runs this file on Node.js 24. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { once } from 'node:events'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { after, test } from 'node:test'
+import { Worker } from 'node:worker_threads'
 import { diskMachineConformance } from 'balsa'
 import { SqlMachine } from '../../../examples/sqlite/machine.mjs'
 import { asResult } from '../../../examples/sqlite/sandbox.mjs'
@@ -134,6 +137,50 @@ test('a bad request is a result, and changes nothing', () => {
   for (const sql of [...local, 'DELETE FROM t']) assert.ok(steady.query({ sql }).error, sql)
   assert.deepEqual(rows('SELECT * FROM t'), [{ id: 1, v: 'first' }])
   assert.ok(!readdirSync(directory).includes('other.db'))
+})
+
+test('a database without an applied index is refused and left unchanged, unless it has no tables of clients', () => {
+  const home = newHome()
+  const file = join(home, 'state.db')
+  const exec = (sql) => {
+    const db = new DatabaseSync(file)
+    db.exec(sql)
+    db.close()
+  }
+  exec('CREATE TABLE old (v)')
+  const before = readFileSync(file)
+  assert.throws(() => new SqlMachine(home), /no applied index.*import\.mjs/)
+  assert.deepEqual(readFileSync(file), before)
+  exec('DROP TABLE old')
+  // The second start finds the example's own tables, still without an index.
+  for (let start = 0; start < 2; start++) new SqlMachine(home).durable.close()
+  exec('CREATE TABLE old (v)')
+  assert.throws(() => new SqlMachine(home), /no applied index/)
+})
+
+test("a request waits for another program's lock, also after a change of the schema", async () => {
+  const home = newHome()
+  const machine = new SqlMachine(home)
+  const apply = (index, sql) => machine.apply([{ index, command: Buffer.from(request(sql)) }])[0]
+  apply(1, 'CREATE TABLE t (v)')
+  // A checkpoint takes the same lock. It is released a moment after the request has begun.
+  const program = `
+    const { parentPort, workerData: { file, begun } } = require('node:worker_threads')
+    const db = new (require('node:sqlite').DatabaseSync)(file)
+    db.exec('BEGIN IMMEDIATE')
+    parentPort.postMessage('locked')
+    Atomics.wait(begun, 0, 0)
+    Atomics.wait(begun, 0, 1, 200)
+    db.exec('ROLLBACK; PRAGMA wal_checkpoint(TRUNCATE)')
+    db.close()`
+  const begun = new Int32Array(new SharedArrayBuffer(4))
+  const other = new Worker(program, { eval: true, workerData: { file: join(home, 'state.db'), begun } })
+  await once(other, 'message')
+  Atomics.store(begun, 0, 1)
+  Atomics.notify(begun, 0)
+  assert.deepEqual(apply(2, 'INSERT INTO t VALUES (1)'), { results: [{ changes: 1, lastInsertRowid: 1 }] })
+  await once(other, 'exit')
+  machine.durable.close()
 })
 
 test('a full disk is not a result', () => {
