@@ -47,7 +47,7 @@ export async function prepare() {
 async function generated(checks, fromProject, endpoint) {
   const loadBalsa = (/** @type {string} */ name) => fromProject(name === 'index' ? 'balsa' : `balsa/${name}`)
   const setup = { load: await installPackages(), loadBalsa, endpoint }
-  for (const [kind, seeds] of Object.entries({ sessions: seedsUpTo(1500), limits: seedsUpTo(400) }))
+  for (const [kind, seeds] of Object.entries({ sessions: seedsUpTo(1500), 'idle sessions': seedsUpTo(500), limits: seedsUpTo(400) }))
     await checks.check(`${seeds.length} generated applications with ${kind} behave as on Redis`, () => assertAlike(setup, kind, seeds))
 }
 

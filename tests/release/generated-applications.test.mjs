@@ -26,6 +26,8 @@ function setupOf(checkout) {
 
 test('sessions behave as with connect-redis', () => assertAlike(setupOf(root), 'sessions', seedsUpTo(40)))
 
+test('nearly idle sessions end as with connect-redis', () => assertAlike(setupOf(root), 'idle sessions', seedsUpTo(20)))
+
 test('rate limits behave as with Redis', () => assertAlike(setupOf(root), 'limits', seedsUpTo(20)))
 
 // A change to the generator changes what a seed draws. Then look for seeds that show these faults again.
@@ -38,6 +40,16 @@ for (const [fault, kind, seed, type, what] of [
   test(`the comparison finds a fault of 0.7.0: ${fault}`, async () => {
     const difference = await findDifference(setupOf(releasedBuild('0.7.0').root), kind, seed)
     assert.deepEqual([difference?.plan.steps.at(-1).type, difference?.what], [type, what])
+  })
+
+for (const [fault, seed, ending, what] of [
+  ['an abandoned stream that prolongs its session', 42, 'abandonedStream', 'stored.id0'],
+  ['a request without a response that prolongs its session', 6, 'abandonedPoll', 'stored.id0'],
+  ['a response without a body that a late error loses', 10, 'errorAfterNoContent', 'response.status'],
+])
+  test(`the comparison finds a fault of 0.8.0: ${fault}`, async () => {
+    const difference = await findDifference(setupOf(releasedBuild('0.8.0').root), 'idle sessions', seed)
+    assert.deepEqual([difference?.plan.steps.at(-1).ending, difference?.what], [ending, what])
   })
 
 test('the manual states each difference that the comparison allows', () => {

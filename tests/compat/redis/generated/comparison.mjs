@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { SeededRandom } from '@balsa/raft'
 import { compareLimits, drawLimitPlan, runLimits } from './limits.mjs'
-import { drawSessionPlan } from './session-plans.mjs'
+import { drawIdlePlan, drawSessionPlan } from './session-plans.mjs'
 import { compareSessions, runSessions } from './sessions.mjs'
 import { balsaSide, inVirtualTime, redisSide } from './sides.mjs'
 
 const KINDS = {
   sessions: { draw: drawSessionPlan, run: runSessions, compare: compareSessions },
+  'idle sessions': { draw: drawIdlePlan, run: runSessions, compare: compareSessions },
   limits: { draw: drawLimitPlan, run: runLimits, compare: compareLimits },
 }
 
@@ -18,9 +19,11 @@ export const seedsUpTo = (count) => process.env['BALSA_SEED']?.split(',').map(Nu
 export async function findDifference({ load, loadBalsa, endpoint }, kind, seed) {
   const { draw, run, compare } = KINDS[kind]
   const plan = draw(new SeededRandom(seed))
-  const ours = await inVirtualTime(await balsaSide(loadBalsa), (side) => run(plan, side, load))
+  // The first run decides how long each pause is, and the second repeats that.
+  const pausesMs = []
+  const ours = await inVirtualTime(await balsaSide(loadBalsa), (side) => run(plan, side, load, pausesMs))
   const startMs = performance.now()
-  const theirs = await inVirtualTime(await redisSide(load, endpoint), (side) => run(plan, side, load))
+  const theirs = await inVirtualTime(await redisSide(load, endpoint), (side) => run(plan, side, load, pausesMs))
   const difference = compare(plan, ours, theirs, performance.now() - startMs)
   return difference && { ...difference, plan: { ...plan, steps: plan.steps.slice(0, difference.step + 1) } }
 }

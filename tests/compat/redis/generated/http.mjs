@@ -2,7 +2,11 @@
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { iterations } from './sides.mjs'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+
+export async function iterations(count) {
+  for (let passed = 0; passed < count; passed++) await nextIteration()
+}
 
 export async function listen(app) {
   await app.ready?.()

@@ -2,11 +2,13 @@
 
 export const MINUTE_MS = 60_000
 const STEPS = 14
-/** Pauses end far from any expiry, where DIFFERENCES.slack and DIFFERENCES.slowRequest would decide. The short one is within the slack. */
+/** These pauses end far from any expiry. The short one is within the slack. */
 const PAUSES_MS = [10_000, 70 * MINUTE_MS, 70 * MINUTE_MS, 140 * MINUTE_MS]
 const MAX_AGES_MS = [195 * MINUTE_MS, 405 * MINUTE_MS]
 const ACTIONS = ['read', 'change', 'change', 'save', 'touch', 'reload', 'regenerate', 'destroy', 'maxAge', 'keep', 'keep', 'slow', 'overlap']
 const ENDINGS = ['send', 'send', 'redirect', 'stream', 'file', 'errorBefore', 'errorAfter', 'clientLeaves']
+const ABANDONED = ['abandonedStream', 'abandonedPoll']
+const WITHOUT_BODY = ['noContent', 'onlyHeaders', 'errorAfterNoContent', 'errorAfterOnlyHeaders']
 
 /** Leaves out each option for which it draws undefined, so that the default applies. */
 const drawOptions = (random, choices) =>
@@ -39,7 +41,22 @@ function drawStep(random, isExpress) {
   return { type: 'useKept', actions: [...drawActions(random, random.pick(['read', 'change', 'touch'])), { name: 'save' }] }
 }
 
-export function drawSessionPlan(random) {
+/** A request that changes little, so that its ending decides whether it renews the session. */
+function drawIdleRequest(random, isExpress) {
+  // In Fastify, no request that saves is slow here, because of DIFFERENCES.slowRequest.
+  const names = ['read', 'change', 'touch', 'save', ...(isExpress ? ['slow', 'slow', 'slow'] : [])]
+  const actions = Array.from({ length: random.int(3) }, () => drawActions(random, random.pick(names))).flat()
+  return { type: 'request', instance: random.int(2), actions, ending: random.pick(['send', ...ABANDONED, ...ABANDONED, ...WITHOUT_BODY]) }
+}
+
+const drawIdleStep = (random, isExpress) => (random.int(3) === 0 ? { type: 'pauseNearExpiry' } : drawIdleRequest(random, isExpress))
+
+export const drawSessionPlan = (random) => drawPlan(random, drawStep)
+
+/** A user who is nearly idle. Requests come just before the session expires, and many are abandoned or have no body. */
+export const drawIdlePlan = (random) => drawPlan(random, drawIdleStep)
+
+function drawPlan(random, drawNext) {
   const library = random.pick(['Express', 'Express', 'Fastify 11.1', 'Fastify'])
   const isExpress = library === 'Express'
   const both = [true, false]
@@ -49,6 +66,6 @@ export function drawSessionPlan(random) {
     library,
     options: { ...options, cookie: { secure: false, ...drawOptions(random, { maxAge: [...MAX_AGES_MS, ...MAX_AGES_MS] }) } },
     storeOptions: drawOptions(random, { exactExpiry: both, ...(isExpress && { disableTouch: both }) }),
-    steps: [login, ...Array.from({ length: STEPS }, () => drawStep(random, isExpress))],
+    steps: [login, ...Array.from({ length: STEPS }, () => drawNext(random, isExpress))],
   }
 }

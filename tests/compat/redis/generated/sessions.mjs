@@ -8,12 +8,14 @@ import fastifySession from '@fastify/session'
 import express from 'express'
 import expressSession from 'express-session'
 import fastify from 'fastify'
-import { listen, send, StoreCalls } from './http.mjs'
+import { iterations, listen, send, StoreCalls } from './http.mjs'
 import { MINUTE_MS } from './session-plans.mjs'
-import { iterations } from './sides.mjs'
 
 const secret = 's'.repeat(32)
 const FILE = `${import.meta.dirname}/differences.mjs`
+/** This close to an expiry, DIFFERENCES.slack would decide. So no pause ends there. */
+const UNDECIDED_MS = 2 * MINUTE_MS
+const SLOW_MS = 1.25 * MINUTE_MS
 const STORE_METHODS = ['get', 'set', 'touch', 'destroy', 'compareAndSet']
 
 /** In Fastify it uses the promise, because `reload` with a callback corrupts a session of the plugin's version 11.1. */
@@ -36,7 +38,7 @@ const ACTIONS = {
   destroyUnawaited: ({ session }) => void session.destroy(),
   unset: (request) => (request.session = null),
   keep: ({ session }, _, site) => void (site.kept = session),
-  slow: (_request, _, site) => site.pause({ ms: 1.25 * MINUTE_MS }),
+  slow: (_request, _, site) => site.pause({ ms: SLOW_MS }),
   overlap: (_, actions, site) => site.request({ instance: 1, actions, ending: 'send' }),
 }
 
@@ -65,6 +67,27 @@ const ENDINGS = {
     await once(response.raw ?? response, 'close')
     response.send('page')
   },
+  noContent: (response) => void response.status(204).send(),
+  onlyHeaders: (response) => void (response.raw ? response.status(303).send() : response.writeHead(303).end()),
+  errorAfterNoContent: (response, _, site) => failAfter(ENDINGS.noContent, response, site),
+  errorAfterOnlyHeaders: (response, _, site) => failAfter(ENDINGS.onlyHeaders, response, site),
+  abandonedStream: (response, _, site) => abandon(response, site, (raw) => raw.writeHead(200).write(': hi\n\n')),
+  abandonedPoll: (response, _, site) => abandon(response, site, () => undefined),
+}
+
+async function failAfter(respond, response, site) {
+  respond(response)
+  await response
+  await site.otherWork()
+  throw new Error('late')
+}
+
+/** The application never ends the response, and a proxy cuts it after a while. */
+async function abandon(response, site, begin) {
+  const raw = response.hijack?.().raw ?? response
+  begin(raw)
+  await site.pause({ ms: SLOW_MS })
+  raw.socket.destroySoon()
 }
 
 class SessionSite {
@@ -77,9 +100,12 @@ class SessionSite {
   #ids = []
   #cookie = ''
   #handlers = []
+  #pausesMs
+  #pauses = 0
 
-  constructor(side) {
+  constructor(side, pausesMs) {
     this.#side = side
+    this.#pausesMs = pausesMs
   }
 
   async addInstance({ library, options: drawn, storeOptions }, load) {
@@ -103,7 +129,7 @@ class SessionSite {
         const closed = once(response.raw ?? response, 'close')
         try {
           results = await this.#act(request, actions)
-          await ENDINGS[ending](response, leaving)
+          await ENDINGS[ending](response, leaving, this)
         } finally {
           resolve(closed)
         }
@@ -119,8 +145,26 @@ class SessionSite {
     return { results, status: response?.status, location: response?.headers.location, setCookie: cookie, body }
   }
 
+  /** Takes longer than a write to Valkey, and less long than one to Balsa. connect-redis loses a response too if it is slower. */
+  otherWork() {
+    return this.#side.isQuick ? this.#calls.ended() : iterations(1)
+  }
+
   async pause({ ms }) {
-    await this.#side.pass(ms)
+    await this.#pass(() => ms)
+  }
+
+  /** After this, a slow request outlasts the newest session. */
+  async pauseNearExpiry() {
+    await this.#pass((leftMs) => Math.max(0, (leftMs.at(-1) ?? 0) - UNDECIDED_MS - SLOW_MS / 2))
+  }
+
+  /** Passes the time that `lengthOf` returns for the ms that the sessions have left, or more if that ends too close to an expiry. */
+  async #pass(lengthOf) {
+    const leftMs = Object.values(await this.stored()).map((each) => Math.ceil(each.leftMs / 1000) * 1000)
+    let ms = Math.ceil(lengthOf(leftMs) / 1000) * 1000
+    while (leftMs.some((each) => Math.abs(each - ms) < UNDECIDED_MS)) ms += UNDECIDED_MS
+    await this.#side.pass((this.#pausesMs[this.#pauses++] ??= ms))
   }
 
   useKept({ actions }) {
@@ -153,8 +197,8 @@ class SessionSite {
   }
 }
 
-export async function runSessions(plan, side, load) {
-  const [site, records] = [new SessionSite(side), []]
+export async function runSessions(plan, side, load, pausesMs) {
+  const [site, records] = [new SessionSite(side, pausesMs), []]
   try {
     for (let instance = 0; instance < 2; instance++) await site.addInstance(plan, load)
     for (const step of plan.steps) records.push({ response: await site[step.type](step), stored: await site.stored() })

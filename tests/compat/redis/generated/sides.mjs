@@ -2,14 +2,15 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { setImmediate as nextIteration } from 'node:timers/promises'
 import { root } from '../../../../scripts/processes.mjs'
 import { succeed } from '../../checks.mjs'
+import { iterations, StoreCalls } from './http.mjs'
 
 /** @fastify/session 11.1 is the last that takes connect-redis as it is. The other libraries are those of the checkout. */
 const PACKAGES = ['redis@6.4.0', 'ioredis@6.2.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1', '@fastify/session@11.1.1']
 /** Every call to Balsa takes this many event-loop iterations, so that a handler's next steps find its write pending. */
 const LATENCY_ITERATIONS = 8
+const REAL_TIMERS = { setTimeout, clearTimeout }
 const PASS_TIME = `for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('PEXPIRE', key, redis.call('PTTL', key) - ARGV[1]) end`
 const SET_IF_GENERATION = `local stored = redis.call('GET', KEYS[1])
 if not stored or cjson.decode(stored).__fastifySessionMetadata.generation ~= ARGV[1] then return 0 end
@@ -18,10 +19,6 @@ return redis.call('EXPIRE', KEYS[1], ARGV[3])`
 const SET_KEEPING_TTL = `if redis.call('SET', KEYS[1], ARGV[1], 'XX', 'KEEPTTL') then return 1 end
 redis.call('SET', KEYS[1], ARGV[1])
 return redis.call('EXPIRE', KEYS[1], ARGV[2])`
-
-export async function iterations(count) {
-  for (let passed = 0; passed < count; passed++) await nextIteration()
-}
 
 /** Installs PACKAGES once, and returns a `require` for them. */
 export async function installPackages() {
@@ -36,21 +33,46 @@ export async function installPackages() {
   return createRequire(join(cwd, 'package.json'))
 }
 
-/** Runs `work` on a side, while this process's clocks stand still. */
+/** Replaces `setTimeout` and `clearTimeout`. Returns the timers that are set. */
+function holdTimers() {
+  const timers = new Set()
+  globalThis.clearTimeout = (timer) => void (timers.delete(timer) || REAL_TIMERS.clearTimeout(timer))
+  globalThis.setTimeout = (run, ms) => {
+    const timer = { run, dueMs: performance.now() + Math.ceil(ms), unref: () => timer }
+    timers.add(timer)
+    return timer
+  }
+  return timers
+}
+
+/** Runs `work` on a side, while this process's clocks stand still. The adapters' timers run during `pass`. */
 export async function inVirtualTime(side, work) {
   const [dateNow, startMs] = [Date.now, Math.ceil(performance.now())]
   let passedMs = 0
   Date.now = () => Date.UTC(2100, 0) + passedMs
   performance.now = () => startMs + passedMs
-  const pass = (ms) => {
+  const timers = side.hasTimers ? holdTimers() : new Set()
+  const passUntil = (endMs) => {
+    const ms = endMs - performance.now()
     passedMs += ms
     return side.pass(ms)
+  }
+  const pass = async (ms) => {
+    const endMs = performance.now() + ms
+    for (;;) {
+      const [next] = [...timers].filter(({ dueMs }) => dueMs <= endMs).sort((one, other) => one.dueMs - other.dueMs)
+      if (next === undefined) return passUntil(endMs)
+      await passUntil(next.dueMs)
+      if (timers.delete(next)) next.run()
+      await side.settle()
+    }
   }
   try {
     return await work({ ...side, pass })
   } finally {
     Date.now = dateNow
     delete performance.now
+    Object.assign(globalThis, REAL_TIMERS)
     await side.close()
   }
 }
@@ -58,11 +80,16 @@ export async function inVirtualTime(side, work) {
 /** `loadBalsa` returns an entry point of the build under test, by a name such as `index`. */
 export async function balsaSide(loadBalsa) {
   const store = await loadBalsa('index').testStore()
-  for (const name of ['get', 'getWithTtl', 'put', 'delete', 'touch', 'increment', 'transaction']) {
+  const names = ['get', 'getWithTtl', 'put', 'delete', 'touch', 'increment', 'transaction']
+  for (const name of names) {
     const call = store[name].bind(store)
     store[name] = (...given) => iterations(LATENCY_ITERATIONS).then(() => call(...given))
   }
+  const calls = new StoreCalls()
+  calls.watch(store, names)
   return {
+    hasTimers: true,
+    settle: () => calls.ended(),
     expressSessions: (options) => new (loadBalsa('express-session').ExpressSessionStore)(store, options),
     fastifySessions: (options) => new (loadBalsa('fastify-session').FastifySessionStore)(store, options),
     expressLimits: (blockSize) => new (loadBalsa('express-rate-limit').ExpressRateLimitStore)(store, { blockSize, prefix: 'limits/' }),
@@ -111,6 +138,7 @@ export async function redisSide(load, endpoint) {
   await client.connect()
   const { RedisStore } = load('connect-redis')
   return {
+    isQuick: true,
     expressSessions: ({ disableTouch }) => keepingExpiry(new RedisStore({ client, disableTouch })),
     fastifySessions: () => withCompareAndSet(new RedisStore({ client })),
     expressLimits: () => new (load('rate-limit-redis').RedisStore)({ sendCommand: (...command) => client.sendCommand(command) }),
