@@ -1,6 +1,9 @@
 /**
- * The way from an adapter to its store. Calls start in call order, at once unless the store is still opening or a call of several steps
- * runs alone. `store.close()` waits for the calls that have been accepted.
+ * Passes an adapter's calls to its store, in call order. A call starts at once, unless the store is still opening or a call of several
+ * steps is running. `store.close()` waits for the calls that have been accepted.
+ *
+ * An administrator calls `clear()`, which deletes `sessions/` page by page, and Ann logs in meanwhile. Her `set` waits until the last page
+ * is deleted. Otherwise a later page could delete her new session.
  */
 import type { CallOptions, Namespace } from '@balsa/kv'
 import { type BeforeClose, beforeCloseOf } from './before-close.js'
@@ -12,7 +15,7 @@ import { WaitingCalls } from './waiting-calls.js'
 /** How long `store.close()` waits for an adapter: as long as it waits for its own calls. */
 const CLOSING_MS = 3000
 
-/** Work on the adapter's keys. It has its place in the order of calls only for the store calls that it makes before its first `await`. */
+/** Work on the adapter's keys. Only the store calls that it makes before its first `await` are ordered before later work. */
 export type Work<Result> = (keys: Namespace, options: CallOptions) => Promise<Result>
 
 /** Returns the result of a preparation, or throws its error. Only for calls that were made after `prepare`, once they have started. */

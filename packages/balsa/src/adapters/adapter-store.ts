@@ -6,7 +6,7 @@ import { type AdapterStore, inNamespace, lineFor, promisedNamespace, type WhenOp
 
 const MAX_PLAIN_LENGTH = 256
 
-/** One line for each promise, so that calls keep their order across adapters. */
+/** One queue for each promise, so that calls keep their order across adapters. */
 const lines = new WeakMap<PromiseLike<Namespace>, WhenOpen>()
 
 const isPromise = (store: unknown): store is PromiseLike<Namespace> => typeof (store as PromiseLike<unknown> | null)?.then === 'function'

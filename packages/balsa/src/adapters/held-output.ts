@@ -2,8 +2,10 @@
  * Delays the bytes of a connection, or of a stream of HTTP/2, so the response behaves as it does on a slow network. `cork()` would not do:
  * `end()` undoes it.
  *
- * A hold only delays. Express destroys the connection at an error that follows the response, and so does `server.close()`. Such a call
- * waits for the held bytes, because a browser that gets none repeats its request.
+ * Ending the connection is delayed too, so that a hold loses no response. Suppose that a handler changes `sessions/ann`, redirects, and
+ * then throws because it cannot send a mail. Express destroys the connection, while the redirect still waits for the session's write. A
+ * browser that gets no bytes repeats its POST. So `destroy` waits until the write has ended and the redirect has left. The same holds for
+ * `server.close()`.
  */
 import type { ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -77,8 +79,8 @@ export class HeldOutput {
   }
 
   /**
-   * Later bytes are dropped, so that an aborted response cannot look complete. Only those pass that were waiting for the session's write
-   * themselves, as the last byte of express-session does.
+   * Drops what the application writes after its `destroy`, so that an aborted response cannot look complete. The exception is what is
+   * written as soon as the session's write has ended, because express-session keeps a response's last byte until then.
    */
   async #drain(): Promise<void> {
     const output = this.#output

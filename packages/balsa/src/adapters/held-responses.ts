@@ -1,6 +1,9 @@
 /**
  * Holds a response back until its session's write has ended. A browser follows a redirect as soon as it has the headers, possibly to
  * another instance, and the session libraries do not always wait for their store.
+ *
+ * Ann posts her password to instance A, which starts to write `sessions/ann` and responds with a redirect to `/account`. If the headers
+ * left at once, instance B could get that request first, and find no session. So A holds them until the write has ended.
  */
 import { subscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage, ServerResponse } from 'node:http'

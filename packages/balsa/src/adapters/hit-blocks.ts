@@ -1,10 +1,12 @@
 /**
- * Hits that an instance has counted in advance. A write that takes a counter from 20 to 30 owns the counts 21 to 30, and each later hit
- * gets the next of them. No other hit of that window gets these counts, so the limiter admits no more than its limit, whatever that is.
- * A block that is lost, as in a crash, can only make the limiter refuse early.
+ * Hits that an instance has counted in advance, so that it need not write each one.
  *
- * Refunds can keep a block from being used up, while a reset or other refunds lower the counter. So a block is compared with its counter
- * whenever it has served as many hits as it has counts.
+ * With a `blockSize` of 10, Ann's request at instance A raises `rate-limit/ann` from 20 to 30, and gets the count 21. Her next nine
+ * requests at A get 22 to 30 from memory. One at instance B meanwhile gets 31. No count is given out twice, so the limiter admits no more
+ * than its limit. A block that is lost, as in a crash, can only make the limiter refuse early.
+ *
+ * If each hit is refunded, a block is never used up, and would miss a reset of its counter by another instance. So a block is compared with
+ * its counter whenever it has served `blockSize` hits.
  */
 import type { WithTtl } from '@balsa/kv'
 import type { StoreTiming } from '@balsa/kv/internal'

@@ -4,6 +4,9 @@
  *     SCOPE CLIENT          a counter of the first window that was used in SCOPE. Release 0.6.0 counts every window here.
  *     SCOPE CLIENT #WINDOW  a counter of another window
  *     #window SCOPE         that first window, so that all instances agree on it
+ *
+ * Two limiters share the prefix `rate-limit/`. The one with a window of a minute counts first, so `#window ` records 60000, and its counter
+ * for Ann is `ann`. The one with a window of an hour counts her hits in `ann #3600000`.
  */
 import type { CallOptions, Namespace, Transaction, WithTtl } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'

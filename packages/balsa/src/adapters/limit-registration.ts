@@ -1,6 +1,9 @@
 /**
  * Warns of limits that share their counters although the application may think them apart. They cannot be separated here, because all
  * instances must derive the same key, and the libraries pass nothing that identifies such a limit in another process.
+ *
+ * For example, `/login` and `/search` each get a limiter with a window of a minute, and neither store has a `prefix`. Both count Ann's
+ * requests in `rate-limit/ann`, so her searches use up her login attempts.
  */
 
 interface LimitFunctions {

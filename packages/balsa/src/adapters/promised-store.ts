@@ -1,4 +1,9 @@
-/** Lets an adapter use a store that is still opening. Calls wait in one line, and reach the store in call order as soon as it is open. */
+/**
+ * Lets an adapter use a store that is still opening. Calls wait in one queue, and reach the store in call order as soon as it is open.
+ *
+ * An application passes the promise from `openStore` to a session store and to a limiter, and listens at once. Ann's first request counts a
+ * hit, and Bob's reads `sessions/bob`. Both wait until the store opens, and then start in that order. If it cannot open, both reject.
+ */
 import type { Channel, Namespace } from '@balsa/kv'
 
 const CALLS = [

@@ -1,12 +1,13 @@
-/** Tells a library's save at the end of a request from a save of the application. Both reach a store with the same arguments. */
+/**
+ * Tells the save that express-session makes at the end of a request from a save of the application. Both reach a store with the same
+ * arguments, but the library's is the first call of the store after `response.end`.
+ *
+ * A handler calls `request.session.save()`, and then `response.send('ok')`. The first `set` of `sessions/ann` comes before `response.end`,
+ * so it is the application's, and is written. With `resave: true`, a page that changes nothing causes only a `set` inside `response.end`.
+ * That one is the library's, and only renews the session.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { responseOf } from './held-responses.js'
-
-/** The modules of @fastify/session, and those whose only save is the one in its `onSend` hook. */
-const PLUGIN = /\/node_modules\/@fastify\/session\//
-const PLUGIN_HOOKS = /\/node_modules\/@fastify\/session\/(?:index|lib\/fastifySession)\.js$/
-/** Reaches `session.save` through a few wrappers of the store. */
-const FRAMES_TO_SAVE = 12
 
 /** For each watched request, its response from the first `response.end` until the next call of the store, and otherwise null. */
 const ending = new WeakMap<IncomingMessage, ServerResponse | null>()
@@ -36,36 +37,4 @@ export function takeEndCall(request: IncomingMessage | undefined): boolean {
   if (!response) return false
   ending.set(request, null)
   return !response.writableEnded
-}
-
-/** Returns the files of the calls that have led to `callee`, nearest first, or none if it is not running. */
-function callersOf(callee: unknown, count: number): string[] {
-  if (typeof callee !== 'function') return []
-  const [limit, prepare]: unknown[] = [Error.stackTraceLimit, Reflect.get(Error, 'prepareStackTrace')]
-  const trace: { stack?: string | NodeJS.CallSite[] } = {}
-  // Unlike an assignment, Reflect.set does not throw with --frozen-intrinsics.
-  Reflect.set(Error, 'stackTraceLimit', count)
-  Reflect.set(Error, 'prepareStackTrace', (_: unknown, frames: unknown) => frames)
-  try {
-    Error.captureStackTrace(trace, callee)
-    return Array.isArray(trace.stack) ? trace.stack.map((frame) => (frame.getFileName() ?? '').replaceAll('\\', '/')) : []
-  } finally {
-    Reflect.set(Error, 'stackTraceLimit', limit)
-    Reflect.set(Error, 'prepareStackTrace', prepare)
-  }
-}
-
-/**
- * A store cannot reach Fastify's reply, so only the call stack shows who saves. Early versions of the plugin call the store's `set`
- * directly. The stack shows nothing in a bundle, or after a wrapper of the store has awaited. Any save before the response then counts as
- * the plugin's, so that none undoes a logout.
- */
-export function isSavedByPlugin(session: object, store: object, request: IncomingMessage | undefined, isWrapped: boolean): boolean {
-  const [caller] = callersOf(Reflect.get(session, 'save'), 1)
-  if (PLUGIN_HOOKS.test(caller ?? callersOf(Reflect.get(store, 'set'), 1)[0] ?? '')) return true
-  const isHidden = caller === undefined ? isWrapped : !callersOf(isSavedByPlugin, FRAMES_TO_SAVE).some((file) => PLUGIN.test(file))
-  if (!isHidden || request === undefined) return false
-  const response = responseOf(request)
-  // Neither a WebSocket nor a request of `fastify.inject` has a known response.
-  return response === undefined ? request.headers.upgrade === undefined : !response.headersSent
 }

@@ -1,10 +1,15 @@
 /**
  * The sessions of express-session and @fastify/session. Each is one JSON value whose key expires with its cookie.
  *
- * A write gives the key a little more time than the cookie has: the slack. A session that has not changed is written again only when the
- * slack is used up. The store says how long the key has left, so the decision needs no agreement of wall clocks, and sees the writes of
- * every release. Such a renewal is conditional on the revision that was read, so it undoes nothing. A save that the application
- * calls is always a write.
+ * To save writes, each write gives the key a little more time than the cookie has. This extra time is called the slack. A session that has
+ * not changed is written again only when the slack is used up. A save that the application calls is always a write.
+ *
+ * Ann logs in at 12:00:00 with a `maxAge` of an hour, so the slack is 36 s, and `sessions/ann` is written to last until about 13:00:32. Her
+ * page at 12:00:10 needs it until 13:00:10, so nothing is written. Her page at 12:00:40 renews it, on the condition that the key still has
+ * the revision that this request has read. If another tab has changed the session meanwhile, the new value is renewed instead. If it has
+ * logged out, nothing is.
+ *
+ * The store reports how long a key has left. So the instances' wall clocks need not agree, and the writes of earlier releases count too.
  */
 import type { KeyValue, Namespace, Operation, TransactionResult } from '@balsa/kv'
 import { reportingTimeLeft } from '@balsa/kv/internal'
@@ -19,7 +24,7 @@ import { expiryOf, hasOriginalMaxAge, isSameSession, isShorter, maxAgeOf, type S
 
 const DAY_MS = 86_400_000
 const MAX_SLACK_MS = 60_000
-/** The share of the slack that is left unused at each end, for the time that a write and a read take. */
+/** A write adds 90 % of the slack, and a renewal is due when 10 % is left. The margins allow for the time that writes and reads take. */
 const MARGIN = 0.1
 
 /** Options of the session stores. */
@@ -98,7 +103,9 @@ interface WantedExpiry {
 interface SessionWrite {
   readonly id: string
   readonly wanted: WantedExpiry
+  /** Whether an existing key keeps its TTL. */
   readonly keepsExpiry: boolean
+  /** False if a session with a fixed lifetime has been stored before: once it has ended, it stays so. */
   readonly mayCreate: boolean
   /** Whether a renewal also stores the cookie's date. As in connect-redis, a save does and a touch does not. */
   readonly movesDate: boolean
@@ -228,7 +235,7 @@ export class Sessions {
     const known = this.#origins.get(session)
     const origin = known?.id === id ? known : { id, date: null, expiryMs: null, hasBeenStored: false, version: null }
     const expiryMs = expiryOf(session)
-    // A date that has not been set since the read asks for nothing. It may be outdated, because a touch does not move it.
+    // If the cookie still has the date that was read, keep the key's expiry. That date may be outdated, as a touch does not store it.
     const hasStoredDate =
       expiryMs !== null && expiryMs === origin.expiryMs && (session.cookie?.expires === origin.date || maxAgeOf(session) === 0)
     const isFixed = this.#isFixed && condition?.isRegeneration !== true && (expiryMs ?? Infinity) > Date.now()
@@ -241,7 +248,7 @@ export class Sessions {
     try {
       const outcome = await this.calls.run((keys) => work(keys, { ...asked, wanted: wantedNow(), isLastCall }, origin.version))
       if (outcome === 'refused') return false
-      // A renewal first asks for the time left, so a later logout can pass it. In call order, the renewal has succeeded.
+      // A renewal takes several requests, so a `destroy` that was called after it can finish first. The renewal then counts as done.
       if (outcome === 'gone') return !isLastCall()
       if (this.#origins.get(session) === pending) this.#origins.set(session, { ...pending, hasBeenStored: true, version: outcome })
       return true
@@ -309,7 +316,7 @@ export class Sessions {
     if (write.keepsExpiry) return read
     if (hasExpired(write)) return this.#put(keys, write, read.json)
     if (wanted.slackMs > 0) {
-      // A condition must notice a logout or a regeneration since the read. The lease can outlast both.
+      // `compareAndSet` must fail after a logout or a regeneration. The old lease can outlast both, so read the key too.
       const [endMs, current] = await Promise.all([
         read.endMs ?? endOf(keys, read),
         write.condition === undefined ? read : keys.get(write.id, { consistency: 'stale' }),
@@ -321,8 +328,8 @@ export class Sessions {
   }
 
   /**
-   * Renews what another request has written since `read`. A lifetime that it has shortened stays, and so does an expiry that is late
-   * enough, so one of several concurrent renewals ends them all.
+   * Renews a session that another request has written since `read`. If that request has shortened the lifetime, or has already renewed the
+   * session far enough, nothing is written. So concurrent renewals cause only one write.
    */
   async #renewCurrent(keys: Namespace, write: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
     const { id, wanted, condition } = write
@@ -359,6 +366,7 @@ export class Sessions {
     return versionWritten(json, result)
   }
 
+  /** Whether a key that ends at `endMs`, and the date in its JSON, are late enough for `write`. */
   #lasts(version: StoredVersion, endMs: number, { wanted, movesDate }: SessionWrite): boolean {
     if (endMs < wanted.endMs) return false
     if (!movesDate) return true

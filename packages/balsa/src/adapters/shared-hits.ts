@@ -1,6 +1,9 @@
 /**
  * Counts hits with few writes. A hit is written at once, unless a write of its counter is in flight. The hits that arrive meanwhile share
  * the next write, and each gets its own count, in call order. A write can also count later hits in advance (hit-blocks.ts).
+ *
+ * Ann's counter `rate-limit/ann` is at 4, and three of her requests arrive together. The first is written alone, and gets the count 5. The
+ * other two wait for it, share one increment by 2, and get 6 and 7.
  */
 import type { CallOptions, Namespace, WithTtl } from '@balsa/kv'
 import { toTtlMs } from './adapter-store.js'
@@ -133,7 +136,8 @@ export class SharedHits {
       const { value, remainingMs } = await keys.increment(key, by, { ...deadline.options, windowMs: toTtlMs(windowMs) })
       const before = value - by
       if (takesBlock && this.#busy.get(key) === counter) {
-        // The refund of a later write's hit, which may have been refused, must not free one of these lower counts.
+        // If a later write has counted hits too, a refund may be for one of those, which may be above the limit. Giving it to this
+        // block would admit an extra request, so then the block takes no refunds.
         const lowest = counter.hasOverlap ? value : Math.max(0, before)
         const count = Math.max(0, before + hits.length)
         const hitsUntilCheck = counter.hasRefund ? 0 : value - count

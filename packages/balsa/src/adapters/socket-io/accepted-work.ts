@@ -1,4 +1,9 @@
-/** Keeps a closing store open for the messages and requests that an adapter has accepted, and for those that follow from them. */
+/**
+ * Keeps a closing store open for the messages and requests that an adapter has accepted, and for those that follow from them.
+ *
+ * A server shuts down with `io.close()` and then `store.close()`. Ann's disconnect handler awaits `fetchSockets`, and then tells the room
+ * `lobby` who is left. The store stays open until that message has been written too.
+ */
 import { setImmediate } from 'node:timers/promises'
 import type { BeforeClose } from '../before-close.js'
 
@@ -29,8 +34,8 @@ export class AcceptedWork {
   }
 
   /**
-   * Resolves when no work is pending, or when none of the work that is pending now has succeeded for too long. Later work earns no
-   * time, so an application that keeps emitting cannot hold the store open.
+   * Resolves when no work is pending, or when none of the work that is pending now has succeeded for too long. The success of later work
+   * does not extend the wait, so an application that keeps emitting cannot hold the store open.
    */
   readonly finish = (): Promise<void> =>
     (this.#finishing ??= new Promise((resolve) => {

@@ -1,6 +1,9 @@
 /**
  * The adapter of one Socket.IO namespace. Each call acts on this server's sockets at once, as with a single server or Redis, and sends the
  * other servers a command. A call whose arguments cannot be encoded throws before it does either.
+ *
+ * At server A, `io.to('lobby').emit('hi')` reaches A's own sockets in `lobby` before it returns. A also publishes the command on the
+ * channel `all//`, and server B emits it to its sockets in that room.
  */
 import type { Adapter, BroadcastOptions, Room } from 'socket.io-adapter'
 import type { SocketInstance } from './instance.js'
@@ -9,7 +12,7 @@ import { type SocketCommand, toAudience, TYPE } from './messages.js'
 import { CURRENT_FOR_MS, type RequestDelay } from './request.js'
 import type { SocketAdapter } from './types.js'
 
-/** Ends a survey although servers keep leaving. */
+/** How often a read from all servers, such as `fetchSockets`, is tried at most while servers keep leaving. */
 const MAX_SURVEY_ROUNDS = 4
 
 const isLocal = ({ flags }: BroadcastOptions): boolean => flags?.local === true

@@ -1,6 +1,9 @@
 /**
  * What the namespaces of one Socket.IO server share. The server is linked to the others while it has an open namespace or a pending
  * request, and it publishes for as long as its store is open. Socket.IO closes an adapter before the last disconnect handlers have run.
+ *
+ * For example, `/` and `/chat` share one link. `io.close()` closes both adapters, and then Ann's disconnect handler in `/chat` emits that
+ * she has left. The other servers still get that event.
  */
 import { randomBytes } from 'node:crypto'
 import { outsideContext } from '@balsa/host/internal'

@@ -2,6 +2,9 @@
  * A server's link to the others: one watch and one lease, however many namespaces it has. The watch covers all the adapter's keys, so every
  * server sees arrivals, commands, responses and departures in one order. A server registers after its watch has started, and therefore
  * receives every request that follows its key.
+ *
+ * Server A asks for all sockets at revision 50. Server B's key `instances/B` was written at revision 40, so B sees the request, and A
+ * awaits its response. Server C registers at revision 51, so A does not await it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Watch, WatchEvent } from '@balsa/kv'
@@ -110,7 +113,7 @@ export class ServerLink {
     try {
       const incarnation = await this.#incarnation
       if (incarnation !== undefined) await removePredecessors(this.#store, incarnation)
-      // The watch repeats the changes that precede this read, which leads to the same roster.
+      // The watch began before this read, so it may report changes that the read already shows. Applying them again does no harm.
       this.#roster = await Roster.read(this.#store)
       await registration.renew()
       return events

@@ -1,7 +1,9 @@
 /**
- * Feeds messages to the store, a window at a time and in order. `io.emit` has no back-pressure, so a burst waits here, where it delays no
- * other call of the store and uses up no deadline. Writes start after the event-loop iteration that has added them, which can take
- * seconds: n sockets that each tell all the others that they leave make n² frames. The store sends them in shared log entries.
+ * Passes messages to the store in order, with a limited number in flight. `io.emit` has no back-pressure, so a burst waits here, where it
+ * delays no other call of the store and uses up no deadline. The store sends the messages in shared log entries.
+ *
+ * Suppose that 1,000 sockets of the room `lobby` disconnect at once, and each handler tells the room. That one event-loop iteration sends a
+ * million frames, and can take seconds. So the 1,000 writes start only after it, when their deadlines can be met.
  */
 import { setImmediate } from 'node:timers'
 import { AS_MESSAGE, CHANNEL_PREFIX } from '@balsa/kv/internal'
@@ -18,7 +20,7 @@ const MAX_WAITING_BYTES = 256 * MIB
 const OVERHEAD_BYTES = 1024
 
 export interface SendOptions {
-  /** Passes a backlog of more than a window. This is for responses, whose requester's timeout is running. */
+  /** Lets the write overtake a long backlog. This is for responses, whose requester's timeout is running. */
   readonly isUrgent?: boolean
   /** Called when the write is handed to the store. */
   readonly onStart?: () => void

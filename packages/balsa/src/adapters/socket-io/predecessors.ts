@@ -1,4 +1,9 @@
-/** A server's key names the opening of its store, so that a restarted member need not wait for the lease of its own crashed server. */
+/**
+ * Removes the key of a server that has crashed together with its member. Each server's key records which start of its member it belongs to.
+ *
+ * Instance A crashes, and restarts two seconds later. The key `instances/OLD` is still on its lease, so every request would await a dead
+ * server. The new server sees that this key belongs to an earlier start of its own member, and revokes the lease.
+ */
 import type { Namespace } from '@balsa/kv'
 import { adapterLinkOf, type Incarnation } from '@balsa/kv/internal'
 import type { AdapterStore } from '../promised-store.js'

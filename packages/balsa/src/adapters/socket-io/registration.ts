@@ -1,6 +1,9 @@
 /**
  * Keeps a server's key in the store. The key is on a lease, not a TTL: lease time stops during an election, so the living stay registered,
  * and a renewal neither waits behind the store's writes nor adds to the history.
+ *
+ * Server A writes `instances/A`, and renews its lease with each heartbeat. If A freezes for longer than the lease, the key is deleted, and
+ * the others stop awaiting A's responses. When A continues, it registers again.
  */
 import { BalsaError } from '@balsa/raft'
 import { toTtlMs } from '../adapter-store.js'

@@ -1,4 +1,9 @@
-/** A request to all servers. It awaits those that are registered at its place in the history, until each has responded or is gone. */
+/**
+ * A request to all servers. It awaits those that were registered when it was published, until each has responded or is gone.
+ *
+ * Server A calls `fetchSockets` while `instances/B` and `instances/C` exist. B responds at once, but C has crashed. The request ends when
+ * C's lease expires and its key is deleted. It then reports a departure, so that A can ask again: B's sockets may have changed meanwhile.
+ */
 import { BalsaError } from '@balsa/raft'
 import { type SocketResponse, TYPE } from './messages.js'
 
