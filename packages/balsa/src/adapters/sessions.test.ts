@@ -435,6 +435,23 @@ describe('a slow request of Express with resave, whose session has expired meanw
     expect(await site.visit()).toBe('nobody')
   })
 
+  it('does not overwrite what another instance stores just before', async () => {
+    const site = await nearItsEnd()
+    await site.visit(async (_, request) => {
+      const key = `sessions/${(request as unknown as express.Request).sessionID}`
+      const changed = (await site.store.get(key))?.text().replace('"ann"', '"bob"') ?? ''
+      const transaction = site.store.transaction.bind(site.store)
+      await site.pass(5000)
+      const put = site.store.put.bind(site.store)
+      // The transaction that restores the session follows the put of the marker.
+      vi.spyOn(site.store, 'put').mockImplementationOnce((...marker) => {
+        vi.spyOn(site.store, 'transaction').mockImplementationOnce((...given) => put(key, changed).then(() => transaction(...given)))
+        return put(...marker)
+      })
+    })
+    expect(await site.visit()).toBe('bob')
+  })
+
   it('does not undo a logout that is called while it reads the history', async () => {
     const site = await nearItsEnd()
     await site.visit(async (_, request) => {

@@ -110,8 +110,6 @@ interface SessionWrite {
   /** Whether a renewal also stores the cookie's date. As in connect-redis, a save does and a touch does not. */
   readonly movesDate: boolean
   readonly condition: SaveCondition | undefined
-  /** Whether this store has had no later save, touch or logout of the session. */
-  readonly isLastCall: () => boolean
 }
 
 /**
@@ -244,16 +242,15 @@ export class Sessions {
     const pending = { ...origin, version: null }
     this.#origins.set(session, pending)
     this.#lastWrites.set(id, pending)
-    const isLastCall = (): boolean => this.#lastWrites.get(id) === pending
     try {
-      const outcome = await this.calls.run((keys) => work(keys, { ...asked, wanted: wantedNow(), isLastCall }, origin.version))
+      const outcome = await this.calls.run((keys) => work(keys, { ...asked, wanted: wantedNow() }, origin.version))
       if (outcome === 'refused') return false
       // A renewal takes several requests, so a `destroy` that was called after it can finish first. The renewal then counts as done.
-      if (outcome === 'gone') return !isLastCall()
+      if (outcome === 'gone') return this.#lastWrites.get(id) !== pending
       if (this.#origins.get(session) === pending) this.#origins.set(session, { ...pending, hasBeenStored: true, version: outcome })
       return true
     } finally {
-      if (isLastCall()) this.#lastWrites.delete(id)
+      if (this.#lastWrites.get(id) === pending) this.#lastWrites.delete(id)
     }
   }
 
@@ -347,9 +344,11 @@ export class Sessions {
   }
 
   /** Stores a session again that has expired during its request. As in connect-redis, a save does that and a touch does not. */
-  async #restore(keys: Namespace, { id: key, wanted, movesDate, isLastCall }: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
+  async #restore(keys: Namespace, { id: key, wanted, movesDate }: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
     if (!movesDate || this.#format.checksStoredExpiry) return 'gone'
-    if (!(await hasExpiredUnchanged(keys, key, read)) || !isLastCall()) return 'gone'
+    if (!(await hasExpiredUnchanged(keys, key, read))) return 'gone'
+    // A `destroy` that was called meanwhile has found no key to delete, but has cancelled the pending write.
+    if (!this.isWriting(key)) return 'gone'
     const json = withExpiry(read.json, wanted.storedExpiryMs)
     const success = [{ type: 'put', key, value: json, ttlMs: toTtlMs(wanted.storedEndMs - performance.now()) }] as const
     return versionWritten(json, await keys.transaction({ compare: [{ key, createRevision: 0 }], success }))
