@@ -154,3 +154,18 @@ it('an unauthorized watch ends at once, even without flow-control credit', async
   await microtasks()
   expect([client.errors, client.streams.size]).toEqual([['UNAUTHENTICATED'], 0])
 })
+
+it('reports the position of a quiet watch only when a compaction passes the last one reported', async () => {
+  const positions: number[] = []
+  const send = (response: ServerResponse) => void (response.type === 'events' && positions.push(response.watched.position))
+  const connection = { send, writable: () => true, now: () => clock.now(), turns }
+  const streams = new WatchStreams({ watches: machine.watches, barrier: async () => {} }, connection, 1)
+  streams.open(1, { ...EVERYTHING, key: Uint8Array.of(1), rangeEnd: new Uint8Array(0), startRevision: 0 }, KIB)
+  await microtasks()
+  // A retention of ten revisions compacts after every write.
+  for (let revision = 2; revision <= 30; revision++) {
+    put(1)
+    if (revision > 11) apply({ type: 'compact', stamp: null, revision: revision - 10, user: '' })
+  }
+  expect(positions).toEqual([1, 12, 24])
+})

@@ -131,8 +131,11 @@ export class WatchStreams {
 
   #begin(stream: Stream, request: WatchRequest): void {
     if (this.#streams.get(stream.id) !== stream) return
+    const onCompaction = (): void => {
+      if (stream.watcher !== null && this.#connection.writable()) this.#sendPosition(stream, stream.watcher)
+    }
     try {
-      stream.watcher = this.#service.watches.open(request, () => this.#wake(stream))
+      stream.watcher = this.#service.watches.open(request, () => this.#wake(stream), onCompaction)
     } catch (error) {
       return this.#fail(stream, error)
     }

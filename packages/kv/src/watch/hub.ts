@@ -85,6 +85,8 @@ export class WatchHub {
   readonly #live = new RangeIndex<WatcherState>()
   readonly #history = new HistoryPass()
   #revision: number
+  /** The revision at the last calls of `onCompaction`. */
+  #announcedRevision = 0
   #paused = false
   #sliceDue = false
   #failure: Error | null = null
@@ -129,7 +131,7 @@ export class WatchHub {
    * Opens a watcher. An empty range is not an error, and a compacted start is reported by the first pull. Throws INVALID unless the start
    * revision is a safe integer >= 0, and OVERLOADED if there are too many watchers.
    */
-  open(request: WatchRequest, onReady: () => void): Watcher {
+  open(request: WatchRequest, onReady: () => void, onCompaction?: () => void): Watcher {
     const { startRevision, previous, noPut, noDelete } = request
     if (!Number.isSafeInteger(startRevision) || startRevision < 0)
       throw new BalsaError('INVALID', `a watch cannot start at revision ${startRevision}`)
@@ -138,6 +140,7 @@ export class WatchHub {
       throw new BalsaError('OVERLOADED', `more than ${this.#maxWatchers} watches at this member`, { hint: 'Watch another member.' })
     const next = startRevision === 0 ? this.#revision + 1 : startRevision
     const state = new WatcherState(boundsOf(request), next, { previous, noPut, noDelete, onReady }, this.#budget)
+    state.onCompaction = onCompaction
     this.#watchers.set(state, weight)
     this.#weight += weight
     this.#assign(state)
@@ -157,6 +160,21 @@ export class WatchHub {
 
   /** Call after each applied batch. Costs nothing without watchers. */
   applied(): void {
+    this.#matchJournal()
+    this.#announceCompaction()
+  }
+
+  /**
+   * A quiet watch's client may know only revision 5, while other keys have reached 90. After a compaction at 90 it could not resume at a
+   * restarted member, although it has missed nothing. So its owner is told to report the position now.
+   */
+  #announceCompaction(): void {
+    if (this.#source.compactedRevision() <= this.#announcedRevision + 1) return
+    this.#announcedRevision = this.#revision
+    for (const state of this.#watchers.keys()) if (state.phase === 'live') state.onCompaction?.()
+  }
+
+  #matchJournal(): void {
     const revision = this.#source.revision()
     if (revision === this.#revision) return
     this.#revision = revision
@@ -189,6 +207,7 @@ export class WatchHub {
     }
     this.#catchUpAtOnce()
     this.#notifyReady()
+    this.#announceCompaction()
   }
 
   /** Call before the state is replaced. Nothing is delivered until `restored`. */

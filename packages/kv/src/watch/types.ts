@@ -59,6 +59,9 @@ export interface Watches {
   readonly revision: number
   /** Whether no watcher is searching the history, and each one with events to pull has been notified. */
   readonly areCaughtUp: boolean
-  /** Throws INVALID or OVERLOADED (refused). `onReady` is never called before this returns. */
-  open(request: WatchRequest, onReady: () => void): GuardedWatcher
+  /**
+   * Throws INVALID or OVERLOADED (refused). `onReady` is never called before this returns. `onCompaction` is called on a caught-up watcher
+   * when a compaction may have passed a `position` that was read since the last such call.
+   */
+  open(request: WatchRequest, onReady: () => void, onCompaction?: () => void): GuardedWatcher
 }

@@ -34,6 +34,7 @@ export class WatcherState {
   readonly noPut: boolean
   readonly noDelete: boolean
   readonly onReady: () => void
+  onCompaction: (() => void) | undefined
   readonly #budget: PendingBudget
   phase: WatcherPhase = 'waiting'
   /** Events before this position are pending, delivered or unwanted. */

@@ -173,13 +173,13 @@ class GuardedWatches implements Watches {
     return this.#watches.areCaughtUp && this.#gate?.isOpen !== false
   }
 
-  open(request: WatchRequest, onReady: () => void): GuardedWatcher {
+  open(request: WatchRequest, onReady: () => void, onCompaction?: () => void): GuardedWatcher {
     const refusalNow = (): RefusalCode | null =>
       this.#authentication.refusalBy((authorizer, principal) => authorizer.ofWatch(principal, request))
     let refusal = refusalNow()
     // Open no real watcher for a refused watch: even without events, its position would reveal when keys in its range were written.
     if (refusal !== null) return refusedWatcher(refusal)
-    const watcher = this.#watches.open(request, onReady)
+    const watcher = this.#watches.open(request, onReady, onCompaction)
     const inner = this.#gate?.pauseWhileClosed(watcher, onReady) ?? watcher
     const close = (): void => {
       forget()
