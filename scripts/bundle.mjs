@@ -9,7 +9,7 @@
  *     NAME-HASH.cjs             the code, which the entry points and balsactl share
  *     balsad.js                 the server in one file, which V8 optimizes better
  *     worker-source.cjs         the code of a member's thread as one string, which survives an application's bundler
- *     member.worker.js          runs that string
+ *     member.worker.cjs         runs that string
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'

@@ -68,16 +68,15 @@ export const SHARED_WORKER = {
   resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
 }
 
-/** The code of member.worker.js. It extracts the worker's source from the string literal, which is much faster than letting V8 parse it. */
-const WORKER = `import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { fileURLToPath } from 'node:url'
-import { compileFunction } from 'node:vm'
+/** The code of member.worker.cjs. It extracts the worker's source from the string literal, which is much faster than letting V8 parse it. */
+const WORKER = `const { readFileSync } = require('node:fs')
+const { join } = require('node:path')
+const { compileFunction } = require('node:vm')
 
-const filename = fileURLToPath(new URL('${WORKER_SOURCE}', import.meta.url))
+const filename = join(__dirname, '${WORKER_SOURCE}')
 const unescaped = (text) => text.slice(text.indexOf('\`') + 1, text.lastIndexOf('\`')).replace(/\\\\(.)/g, '$1')
 const run = compileFunction(unescaped(readFileSync(filename, 'utf8')), ['exports', 'require', '__filename'], { filename })
-run({}, createRequire(filename), filename)
+run({}, require, filename)
 `
 
 /**
@@ -90,5 +89,5 @@ export async function writeWorker(entry, libraries, folder) {
   // Use a template literal, which keeps the line breaks, so that stack traces point into this file.
   const literal = `\`${script.replace(/[\\`]|\$(?=\{)/g, '\\$&')}\``
   writeFileSync(join(folder, WORKER_SOURCE), `const source = ${literal}\nexports.workerSource = () => source\n`)
-  writeFileSync(join(folder, 'member.worker.js'), WORKER)
+  writeFileSync(join(folder, 'member.worker.cjs'), WORKER)
 }

@@ -2,13 +2,19 @@
 /** A process that has a store open, and runs the test's functions on it. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { root } from '../../scripts/processes.mjs'
 
-const PROGRAM = `
-  import { openStore } from 'balsa'
+/** @typedef {{ module?: string, cwd?: string, prelude?: string }} Setting `prelude` is code that runs before the store opens. */
+
+/** Each thread that the application's thread starts is a member's, and is recorded. @param {string} starts @param {Setting} setting */
+const programOf = (starts, { module = import.meta.resolve('balsa'), prelude = '' }) => `
+  import * as fs from 'node:fs'
+  import { openStore } from ${JSON.stringify(module)}
+  process.on('worker', () => fs.appendFileSync(${JSON.stringify(starts)}, process.pid + ' '))
+  ${prelude}
   const store = await openStore(JSON.parse(process.argv[1]))
   process.on('message', async (code) => process.send([await eval(code)(store)]))
   process.on('disconnect', () => process.exit())
@@ -20,6 +26,7 @@ export class Machine {
   dataDir = join(this.parent, 'data')
   /** @type {(() => Promise<unknown>)[]} */
   #cleanUps = []
+  #starts = join(this.parent, 'starts')
 
   /** @param {import('node:test').TestContext} context */
   constructor(context) {
@@ -27,6 +34,18 @@ export class Machine {
       for (const cleanUp of this.#cleanUps.reverse()) await cleanUp()
       rmSync(this.parent, { recursive: true })
     })
+  }
+
+  /** The processes of `start` that have started a member since the last call, once for each start. */
+  takeStarts() {
+    const pids = existsSync(this.#starts) ? readFileSync(this.#starts, 'utf8').trim().split(' ').map(Number) : []
+    rmSync(this.#starts, { force: true })
+    return pids
+  }
+
+  /** The names in the sockets directory. */
+  sockets() {
+    return readdirSync(join(this.dataDir, 'balsa-sockets'))
   }
 
   /** Opens the store in the test's process. @param {Partial<import('balsa').OpenStoreOptions>} options */
@@ -38,18 +57,21 @@ export class Machine {
   }
 
   /** Starts Node.js with an IPC channel. @param {readonly string[]} args */
-  spawn(args) {
-    const child = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
+  spawn(args, cwd = root) {
+    const child = spawn(process.execPath, args, { cwd, stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
     const exited = once(child, 'exit')
     const kill = async () => void (child.kill('SIGKILL') && (await exited))
     this.#cleanUps.push(kill)
     return { child, exited, kill }
   }
 
-  /** Resolves when a new process has opened the store. @param {Partial<import('balsa').OpenStoreOptions>} options */
-  async start(options = {}) {
-    const given = { dataDir: this.dataDir, shared: true, deadlineMs: 60_000, ...options }
-    const { child, exited, kill } = this.spawn(['--input-type=module', '-e', PROGRAM, JSON.stringify(given)])
+  /** Resolves when a new process has opened the store. @param {Partial<import('balsa').OpenStoreOptions>} options @param {Setting} setting */
+  async start(options = {}, setting = {}) {
+    const given = { dataDir: this.dataDir, shared: true, deadlineMs: 60_000, openTimeoutMs: 120_000, ...options }
+    const { child, exited, kill } = this.spawn(
+      ['--input-type=module', '-e', programOf(this.#starts, setting), JSON.stringify(given)],
+      setting.cwd,
+    )
     const response = async () => {
       const [[result]] = await Promise.race([once(child, 'message'), exited.then(() => Promise.reject(new Error('the process ended')))])
       return result
@@ -60,6 +82,6 @@ export class Machine {
       child.send(String(work))
       return response()
     }
-    return { child, kill, run }
+    return { child, exited, kill, run }
   }
 }

@@ -24,7 +24,9 @@ export async function withDirectory<Result>(
   await requireSingleNode(dataDir)
   const warn = (message: string): void => io.err(`balsactl: ${escapeControl(message)}\n`)
   const context = { signal: new AbortController().signal, logger: undefined, warn }
-  const link = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs, ...NO_COMPACTION }), context, 'tool', false)
+  const link = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs, ...NO_COMPACTION }), context, 'tool', false).catch(
+    withAdvice,
+  )
   if (link === null) {
     const hint = 'Give the store a clientAddress, and pass that as --endpoints.'
     throw new BalsaError('DATA_DIRECTORY', `the file system of ${dataDir} has no sockets`, { hint })
@@ -34,6 +36,12 @@ export async function withDirectory<Result>(
   } finally {
     await link.close()
   }
+}
+
+/** After a timeout, balsactl replaces the hint with advice for a cluster. Here the hint says what to do about the process that is named. */
+function withAdvice(error: unknown): never {
+  if (!(error instanceof BalsaError) || error.code !== 'DEADLINE' || error.hint === undefined) throw error
+  throw new BalsaError('DEADLINE', `${error.message}. ${error.hint}`, { cause: error })
 }
 
 /** Also refuses the directories of releases 0.1.0 and 0.2.0, which an opening would convert: they do not record their last use. */

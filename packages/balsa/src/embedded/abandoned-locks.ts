@@ -2,7 +2,7 @@
  * Ends the locks and leaderships of a single node's dead processes. Lease time stands still while the store is closed, and each opening
  * grants a grace period, so a script whose runs are shorter than the TTL would never see such a lock expire.
  */
-import { rm, stat, utimes } from 'node:fs/promises'
+import { rmSync, statSync, utimesSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isLockLease } from '@balsa/kv/internal'
 import type { Member } from '@balsa/server'
@@ -45,11 +45,11 @@ export class AbandonedLocks {
     this.#renewed.add(lease)
   }
 
-  async #recordRenewals(): Promise<void> {
+  #recordRenewals(): void {
     const [leases, now] = [[...this.#renewed], new Date()]
     this.#renewed.clear()
-    for (const { path, first, end } of await listLedgers(this.#dataDir))
-      if (leases.some((lease) => lease >= first && lease < end)) await utimes(path, now, now)
+    for (const { path, first, end } of listLedgers(this.#dataDir))
+      if (leases.some((lease) => lease >= first && lease < end)) utimesSync(path, now, now)
   }
 
   /** Ends the locks that are due, and sets a timer for the others. After an error they are left to expire, or to the next sweep. */
@@ -63,10 +63,10 @@ export class AbandonedLocks {
     if (this.#member === null) return
     const { store } = this.#member
     let nextMs = Infinity
-    for (const ledger of await listLedgers(this.#dataDir)) {
+    for (const ledger of listLedgers(this.#dataDir)) {
       if (await this.#isOpen(ledger.token)) continue
       const dueMs = await this.#endDue(store, ledger, untilMs)
-      if (dueMs === Infinity) await rm(ledger.path, { force: true })
+      if (dueMs === Infinity) rmSync(ledger.path, { force: true })
       nextMs = Math.min(nextMs, dueMs)
     }
     clearTimeout(this.#timer)
@@ -77,7 +77,7 @@ export class AbandonedLocks {
   /** Returns the wall time at which the next of the ledger's leases is due, or Infinity if none is left. */
   async #endDue(store: Member['store'], ledger: LedgerFile, untilMs: number): Promise<number> {
     const read = { consistency: 'linearizable', patient: true, untilMs } as const
-    const renewedMs = (await stat(ledger.path)).mtimeMs + TOUCH_INTERVAL_MS
+    const renewedMs = statSync(ledger.path).mtimeMs + TOUCH_INTERVAL_MS
     let nextMs = Infinity
     const endIfDue = async (lease: bigint): Promise<void> => {
       const { answer } = await store.readWithAge({ type: 'lease', lease, withKeys: false, keysFrom: '' }, read)

@@ -6,8 +6,7 @@
  * The opening with that token numbers its lock leases from FIRST up to END, in hexadecimal. The file's modification time is that of the
  * last grant or renewal of one. A failure to write the file is ignored, and the locks then expire like a client's.
  */
-import { renameSync, writeFileSync } from 'node:fs'
-import { readdir, utimes } from 'node:fs/promises'
+import { readdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '@balsa/host'
 import { drawLockLease, isLockLease, type LockLedger } from '@balsa/kv/internal'
@@ -25,8 +24,8 @@ export interface LedgerFile {
   readonly token: string
 }
 
-export async function listLedgers(dataDir: string): Promise<LedgerFile[]> {
-  return (await readdir(dataDir)).flatMap((name) => {
+export function listLedgers(dataDir: string): LedgerFile[] {
+  return readdirSync(dataDir).flatMap((name) => {
     const [, first, end, token] = NAME.exec(name) ?? []
     return token === undefined ? [] : [{ path: join(dataDir, name), first: BigInt(`0x${first}`), end: BigInt(`0x${end}`), token }]
   })
@@ -66,11 +65,12 @@ export class FileLedger implements LockLedger {
     const now = new Date()
     if (Math.abs(now.getTime() - this.#touchedMs) < TOUCH_INTERVAL_MS) return
     this.#touchedMs = now.getTime()
-    const path = this.#path
-    if (path === null) return this.#record()
-    utimes(path, now, now).catch(() => {
-      if (this.#path === path) this.#path = null
-    })
+    if (this.#path === null) return this.#record()
+    try {
+      utimesSync(this.#path, now, now)
+    } catch {
+      this.#path = null
+    }
   }
 
   /** Synchronous, so that the file names a lease before the store has it. */

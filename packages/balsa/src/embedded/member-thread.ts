@@ -2,9 +2,10 @@ import { existsSync, statSync } from 'node:fs'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
 import { NodeClock } from '@balsa/host'
-import { hasRoomForThread, mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
+import { hasRoomForThread, isWorkingDirectoryGone, mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
 import type { LocalChannel } from '@balsa/kv'
 import { BalsaError, type Clock, type Connection, type ConnectionHandlers } from '@balsa/raft'
+import { codeOf } from '@balsa/raft/internal'
 import type { MemberHandle } from './managed-store.js'
 import type { ManagementRequest } from './management.js'
 import type { OpenContext } from './opening.js'
@@ -29,12 +30,16 @@ const WORKER_NOT_ALLOWED =
 const NO_ROOM_FOR_WORKER =
   'ulimit -v leaves no room for a worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Raise the limit, or pass worker: false.'
+const NO_WORKING_DIRECTORY =
+  'the working directory was deleted, and Node.js starts no worker without one. So the member runs on this thread, where a blocked event ' +
+  'loop delays every user of the store. Restart this process in a directory that exists.'
 
 /** Returns the worker's entry file, or null inside an application's bundle, which lacks the file (and, in CommonJS, `import.meta.url`). */
 function workerFile(): URL | null {
   try {
     // Avoid `new URL('./literal', import.meta.url)`: bundlers would copy that file as an asset, without the libraries that it imports.
-    const url = new URL(import.meta.url.replace(/[^/]*$/, 'member.worker.js'))
+    // The package's worker is CommonJS, because Node.js reads an ES module through the thread pool, which the application may have filled.
+    const url = new URL(import.meta.url.replace(/[^/]*$/, import.meta.url.endsWith('.cjs') ? 'member.worker.cjs' : 'member.worker.js'))
     return existsSync(url) ? url : null
   } catch {
     return null
@@ -62,6 +67,7 @@ const starting = new Set<Worker>()
 /** Starts the worker from its file or its inlined source. Returns the warning to give if it cannot. */
 async function startWorker(port: MessagePort): Promise<Worker | string> {
   if (!mayStartWorkers()) return WORKER_NOT_ALLOWED
+  if (isWorkingDirectoryGone()) return NO_WORKING_DIRECTORY
   const code = await workerCode()
   // There is no code only when Balsa runs from its TypeScript sources.
   if (code === null) return NO_WORKER
@@ -128,6 +134,9 @@ export class MemberThread implements MemberHandle {
       return thread
     } catch (error) {
       await thread.close()
+      // The directory may have been deleted while the worker started. The second attempt then starts none.
+      if (worker !== null && codeOf(error) === 'INVARIANT' && isWorkingDirectoryGone())
+        return await MemberThread.open(settings, context, true)
       throw error
     } finally {
       context.signal.removeEventListener('abort', abort)
@@ -184,6 +193,8 @@ export class MemberThread implements MemberHandle {
         return this.#context.logger?.[message.level](message.fields, message.message)
       case 'warning':
         return this.#context.warn(message.message)
+      case 'locked':
+        return this.#context.onLocked?.(fromPlain(message.error))
       case 'stopped':
         return this.#onStopped(message.error === null ? null : fromPlain(message.error))
     }

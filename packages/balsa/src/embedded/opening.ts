@@ -9,6 +9,8 @@ export interface OpenContext {
   readonly logger: Logger | undefined
   /** Shows a warning to the user, even if there is no logger. */
   readonly warn: (message: string) => void
+  /** Called each time that the host of a shared store finds the directory locked by a process that does not share. */
+  readonly onLocked?: (error: BalsaError) => void
 }
 
 const SHOWN_BY_SINGLE_NODE: ReadonlySet<unknown> = new Set([StorageEvent.repair, StorageEvent.touchedFile, StorageEvent.earlyCompaction])

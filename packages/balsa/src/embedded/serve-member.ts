@@ -11,6 +11,7 @@ export function serveMember(control: MessagePort): void {
   const opening = new AbortController()
   const send = (message: FromMember): void => control.postMessage(message)
   const log = (level: keyof Logger) => (fields: object, message: string) => send({ type: 'log', level, fields, message })
+  const onLocked = (error: unknown): void => send({ type: 'locked', error: toPlain(error) })
   let member: Member | null = null
   let hosted: HostedMember | undefined
 
@@ -23,7 +24,7 @@ export function serveMember(control: MessagePort): void {
     const logger = call.logs ? { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') } : undefined
     const context = { signal: opening.signal, logger, warn: (message: string) => send({ type: 'warning', message }) }
     const { settings } = call
-    if (settings.opener !== undefined) hosted = await hostMember(settings, settings.opener, context)
+    if (settings.opener !== undefined) hosted = await hostMember(settings, settings.opener, { ...context, onLocked })
     member = hosted?.member ?? (await startMember(settings, context))
     void member.stopped.then((error) => {
       send({ type: 'stopped', error: error === null ? null : toPlain(error) })

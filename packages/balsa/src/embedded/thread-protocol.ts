@@ -20,6 +20,7 @@ export type FromMember =
   | { readonly type: 'error'; readonly id: number; readonly error: PlainError }
   | { readonly type: 'log'; readonly level: keyof Logger; readonly fields: object; readonly message: string }
   | { readonly type: 'warning'; readonly message: string }
+  | { readonly type: 'locked'; readonly error: PlainError }
   | { readonly type: 'stopped'; readonly error: PlainError | null }
 
 /** A BalsaError as plain data. Structured cloning of the error itself would drop its class, code and hint. */

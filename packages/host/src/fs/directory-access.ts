@@ -2,14 +2,15 @@
  * Ownership and permissions of a data directory. Container volumes often belong to another user or are group-writable, so those are
  * accepted: Balsa restricts what it owns and warns about the rest.
  */
-import { constants, type Stats } from 'node:fs'
-import * as fs from 'node:fs/promises'
+import { closeSync, constants, fchmodSync, fstatSync, openSync, promises, type Stats } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { BalsaError, messageOf, shellWord } from '@balsa/raft'
 import { codeOf } from '@balsa/raft/internal'
 import { denialError, isDenial, isPermitted, isRestricted, notPermitted, requireNetwork } from '../runtime/permissions.js'
+import { BLOCKING_CALLS } from './file-calls.js'
 import { isClaim } from './lock-claim.js'
-import { NodeFileSystem } from './node-file-system.js'
+import { fileSystemOn } from './node-file-system.js'
+import * as fs from './without-pool.js'
 
 /** See sockets-directory.ts. */
 export const SOCKETS_FOLDER = 'balsa-sockets'
@@ -49,7 +50,7 @@ async function requirePermissions(path: string): Promise<void> {
       `fsync the parent of the new data directory ${path}`,
       `--allow-fs-read=${shellWord(dirname(path))}, or create the directory first`,
     )
-  const handle = await fs.open(exists ? path : dirname(path), 'r').catch(() => null)
+  const handle = await promises.open(exists ? path : dirname(path), 'r').catch(() => null)
   try {
     await handle?.datasync()
   } catch (error) {
@@ -79,7 +80,7 @@ export async function resolveDirectory(path: string, { create }: { readonly crea
   if (found === null && !create) throw unusable(path, 'it does not exist', "Pass the member's --data-dir.")
   if (found === null) {
     await requireNoFileAbove(path)
-    await new NodeFileSystem().makeDirectory(path)
+    await fileSystemOn({ calls: isRestricted() ? undefined : BLOCKING_CALLS }).makeDirectory(path)
   }
   const stats = await fs.stat(path).catch((cause: unknown) => {
     throw unusable(path, `the symbolic link cannot be followed (${String(codeOf(cause))})`, 'Mount or create its target.')
@@ -109,7 +110,7 @@ export async function restrictAccess(directory: string): Promise<string[]> {
   const before = await fs.stat(directory)
   // A directory that also serves another purpose, such as /tmp or a project folder, keeps its mode.
   const isDedicated = (before.mode & STICKY) === 0 && own.length === names.length
-  const stats = isDedicated ? await restrict(directory, before, user) : before
+  const stats = isDedicated ? restrict(directory, before, user) : before
   const warnings: string[] = []
   if ((stats.mode & WRITABLE_BY_OTHERS) !== 0 || stats.uid !== user) {
     warnings.push(
@@ -152,23 +153,23 @@ async function restrictEntries(directory: string, names: readonly string[], user
     if (stats.isSymbolicLink() && stats.uid !== user && stats.uid !== 0)
       throw unusable(directory, `${name} is a symbolic link created by user ${stats.uid}`, 'Remove the link.')
     if (!stats.isFile() && !stats.isDirectory()) continue
-    if (((await restrict(path, stats, user)).mode & OPEN_TO_OTHERS) !== 0) exposed.push(path)
+    if ((restrict(path, stats, user).mode & OPEN_TO_OTHERS) !== 0) exposed.push(path)
     if (stats.isDirectory()) exposed.push(...(await restrictEntries(path, await fs.readdir(path).catch(() => []), user)))
   }
   return exposed
 }
 
 /** Removes group and other permissions, and returns the resulting stats, because some file systems refuse or ignore chmod. */
-async function restrict(path: string, stats: Stats, user: number): Promise<Stats> {
+function restrict(path: string, stats: Stats, user: number): Stats {
   if (stats.uid !== user || (stats.mode & OPEN_TO_OTHERS) === 0) return stats
-  let handle: fs.FileHandle | undefined
+  let descriptor: number | undefined
   try {
-    handle = await fs.open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
-    await handle.chmod(stats.mode & 0o7700)
-    return await handle.stat()
+    descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+    fchmodSync(descriptor, stats.mode & 0o7700)
+    return fstatSync(descriptor)
   } catch {
     return stats
   } finally {
-    await handle?.close()
+    if (descriptor !== undefined) closeSync(descriptor)
   }
 }

@@ -16,14 +16,15 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
-import { realpath } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { BalsaError } from '@balsa/raft'
 import { codeOf } from '@balsa/raft/internal'
 import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
-import { Claims, listClaims, listen, ownPrefix, pidOf, removeClaim, shortAlias } from './lock-claim.js'
+import { Claims, listClaims, listen, namespaceTagOf, ownPrefix, pidOf, removeClaim, shortAlias } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
+import { describeProcess, localPid } from './pid-namespace.js'
 import { type Release, trySystemLock } from './system-lock.js'
+import { realpath } from './without-pool.js'
 
 const ATTEMPTS = 4
 const LONGEST_PAUSE_MS = 40
@@ -68,11 +69,11 @@ export async function lockDirectory(directory: string, pause: Pause): Promise<Di
 
 async function tryOnWindows(directory: string, releases: Release[]): Promise<Watch> {
   const lock = await trySystemLock(directory)
-  if (lock.state === 'busy') throw await locked(directory)
+  if (lock.state === 'busy') throw locked(directory)
   releases.push(lock.release)
   const canonical = (await realpath(directory)).toLowerCase()
   const pipe = listen(`\\\\.\\pipe\\balsa-${createHash('sha256').update(canonical).digest('hex')}`)
-  releases.push(await pipe.catch(async (error: Error) => Promise.reject(codeOf(error) === 'EADDRINUSE' ? await locked(directory) : error)))
+  releases.push(await pipe.catch((error: Error) => Promise.reject(codeOf(error) === 'EADDRINUSE' ? locked(directory) : error)))
   return { verify: () => undefined, lost: new Promise(() => undefined) }
 }
 
@@ -80,19 +81,19 @@ async function tryOnWindows(directory: string, releases: Release[]): Promise<Wat
 async function tryOnUnix(directory: string, releases: Release[], pause: Pause): Promise<Watch> {
   const claims = new Claims(directory, await shortAlias(directory, releases))
   // Look for a live owner first, so that a waiting process does not start flock(1) at every attempt.
-  for (const other of listClaims(directory)) if (await claims.accepts(other)) throw await locked(directory, other)
+  for (const other of listClaims(directory)) if (await claims.accepts(other)) throw locked(directory, other)
   const lock = await trySystemLock(directory)
-  if (lock.state === 'busy') throw await locked(directory, listClaims(directory)[0])
+  if (lock.state === 'busy') throw locked(directory, listClaims(directory)[0])
   releases.push(lock.release)
-  const own = `${await ownPrefix()}${randomBytes(5).toString('hex')}.sock`
+  const own = `${ownPrefix()}${randomBytes(5).toString('hex')}.sock`
   let claim: Promise<Release | null> = Promise.resolve(await claims.make(own, lock))
   const drop = async () => (await claim)?.()
   releases.push(drop)
   const names = listClaims(directory)
-  if (!names.includes(own)) throw await locked(directory)
+  if (!names.includes(own)) throw locked(directory)
   for (const other of names.filter((name) => name !== own)) {
     const liveness = await claims.livenessOf(other, lock)
-    if (liveness === 'alive') throw await locked(directory, other)
+    if (liveness === 'alive') throw locked(directory, other)
     if (liveness === 'unknown') {
       throw new BalsaError('LOCKED', `${directory} may be in use by process ${pidOf(other)} of another container`, {
         hint: `If that process has ended, delete ${claims.pathOf(other)}. With the flock program in both containers, Balsa can tell.`,
@@ -144,13 +145,14 @@ function watchClaim(path: string, known: readonly string[], hasSystemLock: boole
   return { look, verify, lost: new Promise<BalsaError>((resolve) => (onLost = resolve)) }
 }
 
-async function locked(directory: string, claim = ''): Promise<BalsaError> {
-  const hint = claim.startsWith(await ownPrefix())
+function locked(directory: string, claim = ''): BalsaError {
+  const hint = claim.startsWith(ownPrefix())
     ? `It is already open in this process: reuse that instance, or close it first. ${SHARING_HINT}`
     : 'One process per data directory: stop the other process, or use a different directory. ' +
       (claim === '' && process.platform !== 'win32' ? 'If a script runs flock on the directory, let it lock another path. ' : '') +
       `If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). ${SHARING_HINT}`
-  return new BalsaError('LOCKED', `${directory} is in use${claim === '' ? '' : ` by process ${pidOf(claim)}`}`, { hint })
+  const owner = claim === '' ? '' : ` by ${describeProcess(localPid(pidOf(claim), namespaceTagOf(claim)))}`
+  return new BalsaError('LOCKED', `${directory} is in use${owner}`, { hint })
 }
 
 function lockFailure(directory: string, cause: unknown): BalsaError {

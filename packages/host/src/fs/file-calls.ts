@@ -52,6 +52,25 @@ export const POOL_CALLS: FileCalls = {
   unlink: promisify(fs.unlink),
 }
 
+/** Runs the calls on this thread. It suits a few small ones while there is no file thread, such as creating the data directory. */
+export const BLOCKING_CALLS: FileCalls = {
+  allowsBlockingSync: true,
+  open: async (path, flags, mode) => fs.openSync(path, flags, mode),
+  close: async (descriptor) => fs.closeSync(descriptor),
+  fstat: async (descriptor) => fs.fstatSync(descriptor),
+  read: async (descriptor, into, position) => fs.readSync(descriptor, into, 0, into.length, position),
+  ftruncate: async (descriptor, size) => fs.ftruncateSync(descriptor, size),
+  fsync: async (descriptor) => fs.fsyncSync(descriptor),
+  fdatasync: async (descriptor) => fs.fdatasyncSync(descriptor),
+  stat: async (path) => fs.statSync(path),
+  lstat: async (path) => fs.lstatSync(path),
+  access: async (path, mode) => fs.accessSync(path, mode),
+  readdir: async (path) => fs.readdirSync(path),
+  mkdir: async (path, mode) => fs.mkdirSync(path, mode),
+  rename: async (from, to) => fs.renameSync(from, to),
+  unlink: async (path) => fs.unlinkSync(path),
+}
+
 /** Returns the calls to use under `--permission`, where Node.js can fsync a file only through its FileHandle. */
 export function handleCalls(): FileCalls {
   const handles = new Map<number, fs.promises.FileHandle>()

@@ -2,8 +2,8 @@
  * Threads for a member's disk work. Node's thread pool is shared with the application, even from a worker, so a burst of password hashes
  * there would delay every fsync of the log.
  *
- * The threads exist only while a data directory is open. The first starts with the first fsync, and more start when calls have to wait.
- * Until then, and where workers are not available, the calls go to Node's pool.
+ * The threads exist only while a data directory is open. The first starts with the first call, and more start when calls have to wait.
+ * Without an open directory, and where workers cannot start, the calls go to Node's pool.
  */
 import { closeSync, openSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
@@ -106,7 +106,7 @@ export class FileThreads {
       allowsBlockingSync: true,
       // Never open a file in a file thread. When a worker exits, it closes each descriptor that it opened but did not close itself. By then
       // the number may belong to another file. `trackUnmanagedFds` cannot turn that off in a nested worker.
-      open: async (path, flags, mode) => (this.#threads.size > 0 ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
+      open: async (path, flags, mode) => (this.#hasThread() ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
       close: async (descriptor) => {
         // Wait for pending calls, which could otherwise hit the next file that reuses this descriptor.
         await Promise.allSettled(this.#callsOn(descriptor))
@@ -119,10 +119,7 @@ export class FileThreads {
         into.set(result)
         return result.length
       },
-      fdatasync: (descriptor) => {
-        if (this.#threads.size === 0 && this.#holders > 0) this.#start()
-        return this.#call(['fdatasync', descriptor], () => POOL_CALLS.fdatasync(descriptor))
-      },
+      fdatasync: routed('fdatasync'),
       fsync: routed('fsync'),
       fstat: routed('fstat'),
       ftruncate: routed('ftruncate'),
@@ -136,8 +133,14 @@ export class FileThreads {
     }
   }
 
+  /** Starts the first thread if a data directory is open. */
+  #hasThread(): boolean {
+    if (this.#threads.size === 0 && this.#holders > 0) this.#start()
+    return this.#threads.size > 0
+  }
+
   #call<Result>(message: Job['message'], inPool: () => Promise<Result>): Promise<Result> {
-    if (this.#threads.size === 0) return inPool()
+    if (!this.#hasThread()) return inPool()
     let job!: Job
     const result = new Promise<Result>((resolve, reject) => {
       job = { message, resolve: resolve as Job['resolve'], reject, fallBack: () => resolve(inPool()) }

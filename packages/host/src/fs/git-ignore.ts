@@ -2,12 +2,12 @@
  * Keeps a new data directory out of commits, and away from the tools that follow Git's rules. Tailwind scans every other file of a project,
  * and the lock socket then stops Turbopack. A directory that has other contents, such as the project itself, gets no such file.
  */
-import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '@balsa/raft/internal'
 import { isVolumeEntry } from './directory-access.js'
 import { isClaim } from './lock-claim.js'
 import { isSystemLockFile } from './system-lock.js'
+import { readdir, unlink, writeFile } from './without-pool.js'
 
 const isUnused = async (directory: string): Promise<boolean> =>
   (await readdir(directory).catch(() => null))?.every((name) => isVolumeEntry(name) || isClaim(name) || isSystemLockFile(name)) === true
@@ -18,7 +18,7 @@ const isUnused = async (directory: string): Promise<boolean> =>
  */
 export async function ignoreInGit(directory: string): Promise<() => Promise<void>> {
   const path = join(directory, '.gitignore')
-  const remove = (): Promise<void> => rm(path).catch(() => undefined)
+  const remove = (): Promise<void> => unlink(path).catch(() => undefined)
   const keep = async (): Promise<void> => undefined
   if (!(await isUnused(directory))) return keep
   try {

@@ -12,17 +12,18 @@
  *   file holds a `ClaimRecord` in JSON.
  */
 import { execFile } from 'node:child_process'
-import { createHash, randomBytes } from 'node:crypto'
-import { lstatSync, readdirSync, unlinkSync } from 'node:fs'
-import * as fs from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { closeSync, lstatSync, openSync, readdirSync, symlinkSync, unlinkSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
-import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { codeOf } from '@balsa/raft/internal'
+import { atExit } from '../runtime/at-exit.js'
+import { ownNamespaceTag } from './pid-namespace.js'
 import type { Release, SystemLock } from './system-lock.js'
+import * as fs from './without-pool.js'
 
-const CLAIM_NAME = /^lock-(\d+)-[0-9a-f]{16}\.sock$/
+const CLAIM_NAME = /^lock-(\d+)-([0-9a-f]{6})[0-9a-f]{10}\.sock$/
 /** The longest path that fits sockaddr_un on every system that Node supports (macOS has 104 bytes and Linux 108, including the NUL). */
 const MAX_SOCKET_PATH_BYTES = 103
 /** With a process ID of ten digits. Connecting to a truncated socket path would fail, so its owner would look dead. */
@@ -43,12 +44,10 @@ interface ClaimRecord {
 
 export const isClaim = (name: string): boolean => CLAIM_NAME.test(name)
 export const pidOf = (claim: string): number => Number(CLAIM_NAME.exec(claim)?.[1])
+export const namespaceTagOf = (claim: string): string | undefined => CLAIM_NAME.exec(claim)?.[2]
 
 /** How the names of this process's claims begin. The process ID is not enough, because every container has its own process 1. */
-export async function ownPrefix(): Promise<string> {
-  const container = hostname() + (await fs.readlink('/proc/self/ns/pid').catch(() => ''))
-  return `lock-${process.pid}-${createHash('sha256').update(container).digest('hex').slice(0, 6)}`
-}
+export const ownPrefix = (): string => `lock-${process.pid}-${ownNamespaceTag()}`
 
 /** Listens on a Unix socket or a named pipe, and drops every connection. */
 export function listen(path: string, writableAll = false): Promise<Release> {
@@ -67,13 +66,13 @@ export const listClaims = (directory: string): string[] => readdirSync(directory
 export async function shortAlias(directory: string, releases: Release[]): Promise<string> {
   if (Buffer.byteLength(directory) + 1 + MAX_NAME_BYTES <= MAX_SOCKET_PATH_BYTES) return directory
   if (process.platform === 'linux') {
-    const handle = await fs.open(directory, 'r')
-    releases.push(() => handle.close())
-    return `/proc/self/fd/${handle.fd}`
+    const descriptor = openSync(directory, 'r')
+    releases.push(async () => closeSync(descriptor))
+    return `/proc/self/fd/${descriptor}`
   }
   // Use /tmp, because on macOS os.tmpdir() alone takes half of a socket address.
   const alias = `/tmp/balsa-${randomBytes(12).toString('hex')}`
-  await fs.symlink(directory, alias)
+  symlinkSync(directory, alias)
   releases.push(() => fs.unlink(alias).catch(() => undefined))
   return alias
 }
@@ -96,12 +95,12 @@ export class Claims {
   async make(name: string, lock: SystemLock): Promise<Release> {
     const path = this.pathOf(name)
     let stopListening: Release | null = null
+    const cancelExitTask = atExit(() => removeClaim(path))
     const release = async (): Promise<void> => {
       await stopListening?.()
       removeClaim(path)
-      if (claimsAtExit.delete(path) && claimsAtExit.size === 0) process.off('exit', removeClaims)
+      cancelExitTask()
     }
-    if (claimsAtExit.add(path).size === 1) process.on('exit', removeClaims)
     try {
       if (process.platform !== 'linux' && lock.state === 'held') {
         await this.#write(name, '')
@@ -152,7 +151,7 @@ export class Claims {
   async #livenessByRecord(name: string, lock: SystemLock): Promise<Liveness> {
     let record: Partial<ClaimRecord>
     try {
-      record = { ...(JSON.parse(await fs.readFile(this.pathOf(name), 'utf8')) as object) }
+      record = { ...(JSON.parse(String(await fs.readFile(this.pathOf(name)))) as object) }
     } catch (error) {
       // Count an incomplete lock file as dead. Its owner cannot hold the lock yet, as it finishes this file before it checks for rivals.
       return error instanceof SyntaxError || codeOf(error) === 'ENOENT' ? 'dead' : 'unknown'
@@ -170,7 +169,7 @@ export class Claims {
 const abstractAddress = (claim: string): string => `\0balsa-${claim}`.padEnd(108, '-')
 
 const whereAmI = async (): Promise<Omit<ClaimRecord, 'hasSystemLock'>> => ({
-  bootId: await fs.readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => null),
+  bootId: await fs.readFile('/proc/sys/kernel/random/boot_id').then(String, () => null),
   network: await fs.readlink('/proc/self/ns/net').catch(() => null),
 })
 
@@ -203,9 +202,6 @@ export async function hasRunSince(pid: number, timeMs: number): Promise<boolean>
     return true
   }
 }
-
-const claimsAtExit = new Set<string>()
-const removeClaims = (): void => claimsAtExit.forEach(removeClaim)
 
 export function removeClaim(path: string): void {
   try {

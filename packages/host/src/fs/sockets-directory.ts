@@ -3,23 +3,31 @@
  * it. Each entry is a Unix socket named `NAME-PID`. It gets that name only once it listens, so an entry that refuses a connection is dead
  * for good, and any process may delete it. That holds across containers, and while the listener is blocked or suspended.
  *
+ * For example, process 412 binds `5f….new`, listens, and renames that to `o-app-x7-7-412`. Had it bound the final name, process 413 could
+ * have connected before it listened, and deleted the entry as dead.
+ *
  * On Windows an entry is an empty file, and a hash of its path names a pipe.
  */
-import { createHash, randomBytes } from 'node:crypto'
-import { existsSync, lstatSync, readdirSync } from 'node:fs'
-import * as fs from 'node:fs/promises'
+import { createHash } from 'node:crypto'
+import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join, resolve } from 'node:path'
-import { BalsaError, shellWord } from '@balsa/raft'
-import { codeOf } from '@balsa/raft/internal'
+import { BalsaError, IDENTITY_NAME, invariant } from '@balsa/raft'
+import { atExit } from '../runtime/at-exit.js'
 import { resolveDirectory, SOCKETS_FOLDER } from './directory-access.js'
 import { ignoreInGit } from './git-ignore.js'
-import { hasRunSince, listClaims, nullWithoutSockets, pidOf, removeClaim, shortAlias, tryConnect } from './lock-claim.js'
+import { hasRunSince, listClaims, namespaceTagOf, nullWithoutSockets, pidOf, removeClaim, shortAlias, tryConnect } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
+import { localPid, ownNamespaceTag } from './pid-namespace.js'
+import { replaceFormerFolder, requireOwner } from './sockets-owner.js'
 import { isSystemLockFile, type Release } from './system-lock.js'
+import { realpath, writeFile } from './without-pool.js'
 
 const IS_WINDOWS = process.platform === 'win32'
 const RESTORE_INTERVAL_MS = 1000
+const NAMESPACE_TAG = /-([\da-f]{6})$/
+/** Without the namespace's tag. Only Linux has that, and it has room for it: its addresses are longer, and its process IDs shorter. */
+const MAX_NAME_LENGTH = 26
 
 export interface SocketEntry {
   readonly name: string
@@ -27,6 +35,12 @@ export interface SocketEntry {
 }
 
 const fileOf = ({ name, pid }: SocketEntry): string => `${name}-${pid}`
+
+/** The name under which an entry's socket is bound. Node.js deletes the file of that name when it closes the socket. */
+const boundNameOf = (file: string): string => `${createHash('sha256').update(file).digest('hex').slice(0, 16)}.new`
+
+/** Adds the tag of this process's PID namespace to an entry's name, for `localPidOf`. */
+export const withNamespace = (name: string): string => (process.platform === 'linux' ? `${name}-${ownNamespaceTag()}` : name)
 
 export class SocketsDirectory {
   /** The absolute path of the data directory. */
@@ -51,11 +65,12 @@ export class SocketsDirectory {
     const folder = join(dataDir, SOCKETS_FOLDER)
     try {
       // Root could enter anywhere, but the data's owner could not use what root creates.
-      if (process.geteuid?.() === 0) await requireOwner(dataDir, 'identity')
+      if (process.geteuid?.() === 0) requireOwner(dataDir, IDENTITY_NAME)
       await ignoreInGit(dataDir)
-      await fs.mkdir(folder, { mode: 0o700, recursive: true })
-      await requireOwner(dataDir, SOCKETS_FOLDER)
-      if (!IS_WINDOWS && ((await fs.stat(folder)).mode & 0o077) !== 0) await fs.chmod(folder, 0o700)
+      mkdirSync(folder, { mode: 0o700, recursive: true })
+      await replaceFormerFolder(dataDir)
+      requireOwner(dataDir, SOCKETS_FOLDER)
+      if (!IS_WINDOWS && (statSync(folder).mode & 0o077) !== 0) chmodSync(folder, 0o700)
       return await SocketsDirectory.open(dataDir)
     } catch (error) {
       throw error instanceof BalsaError ? error : fileError('create', folder, error)
@@ -69,7 +84,7 @@ export class SocketsDirectory {
   /** Opens the folder that `create` has checked. */
   static async open(dataDir: string): Promise<SocketsDirectory> {
     const [folder, releases] = [join(dataDir, SOCKETS_FOLDER), []]
-    const alias = IS_WINDOWS ? (await fs.realpath(folder)).toLowerCase() : await shortAlias(folder, releases)
+    const alias = IS_WINDOWS ? (await realpath(folder)).toLowerCase() : await shortAlias(folder, releases)
     return new SocketsDirectory(dataDir, alias, releases)
   }
 
@@ -95,6 +110,16 @@ export class SocketsDirectory {
     return IS_WINDOWS ? readdirSync(this.dataDir).some(isSystemLockFile) : listClaims(this.dataDir).some((claim) => pidOf(claim) === pid)
   }
 
+  /** Returns the entry's process ID, or null if that belongs to another namespace. Release 0.8.0 tags only its lock file. */
+  localPidOf({ name, pid }: SocketEntry): number | null {
+    const lockFile = () => (this.isIntact ? listClaims(this.dataDir).find((claim) => pidOf(claim) === pid) : undefined)
+    try {
+      return localPid(pid, NAMESPACE_TAG.exec(name)?.[1] ?? namespaceTagOf(lockFile() ?? ''))
+    } catch {
+      return pid
+    }
+  }
+
   connect(entry: SocketEntry): Socket {
     return connect(this.#addressOf(fileOf(entry)))
   }
@@ -111,18 +136,20 @@ export class SocketsDirectory {
   }
 
   /**
-   * Listens under a name of up to 26 characters, and restores the entry if another program deletes it. The listener does not keep the
+   * Listens until the release or this thread's exit, and restores the entry if another program deletes it. The listener does not keep the
    * process alive. Returns null if the file system has no sockets.
    */
   async listen(name: string, onConnection: (socket: Socket) => void): Promise<Release | null> {
+    // Connecting to a truncated address fails, so the others could not tell whether this process is alive.
+    invariant(name.replace(NAMESPACE_TAG, '').length <= MAX_NAME_LENGTH, "an entry's name fits into a socket address")
     const file = fileOf({ name, pid: process.pid })
-    const path = join(this.#path, file)
+    const [path, boundPath] = [join(this.#path, file), join(this.#path, boundNameOf(file))]
     let listening = this.#publish(file, onConnection).catch(nullWithoutSockets)
     if ((await listening.catch((error: unknown) => Promise.reject(fileError('listen at', path, error)))) === null) return null
     const restore = async (server: Server | null): Promise<Server | null> => {
-      if (existsSync(path) || !this.isIntact) return server
+      if (existsSync(path) || existsSync(boundPath) || !this.isIntact) return server
       if (IS_WINDOWS)
-        return fs.writeFile(path, '').then(
+        return writeFile(path, '').then(
           () => server,
           () => server,
         )
@@ -130,12 +157,38 @@ export class SocketsDirectory {
       return this.#publish(file, onConnection).catch(() => null)
     }
     const timer = setInterval(() => void (listening = listening.then(restore)), RESTORE_INTERVAL_MS).unref()
+    const cancelExitTask = atExit(() => [path, boundPath].forEach(removeClaim))
     return async () => {
       clearInterval(timer)
       const server = await listening
       removeClaim(path)
+      cancelExitTask()
       server?.close()
     }
+  }
+
+  /**
+   * Sees to it that this process's entries with the prefix go when this thread exits, although a worker listens at them. `process.exit()`
+   * runs no code in a worker, but it closes the worker's sockets. So each gets its bound name back, under which Node.js then deletes it.
+   * Returns the function that cancels this.
+   */
+  unlistAtExit(prefix: string): () => void {
+    return atExit(() => {
+      try {
+        for (const file of this.list(prefix).flatMap((entry) => (entry.pid === process.pid ? fileOf(entry) : []))) {
+          if (IS_WINDOWS) removeClaim(join(this.#path, file))
+          else renameSync(join(this.#path, file), join(this.#path, boundNameOf(file)))
+        }
+      } catch {
+        // The next process deletes what is left.
+      }
+    })
+  }
+
+  /** Whether a socket listens under its bound name. Its process may be exiting, and still have the directory's lock. */
+  async hasUnlistedListener(): Promise<boolean> {
+    const bound = readdirSync(this.#path).filter((file) => file.endsWith('.new'))
+    return (await Promise.all(bound.map((file) => tryConnect(this.#addressOf(file))))).includes('connected')
   }
 
   async close(): Promise<void> {
@@ -143,12 +196,13 @@ export class SocketsDirectory {
   }
 
   async #publish(file: string, onConnection: (socket: Socket) => void): Promise<Server> {
-    const bound = IS_WINDOWS ? file : `${randomBytes(8).toString('hex')}.new`
+    const bound = IS_WINDOWS ? file : boundNameOf(file)
     const server = createServer((socket) => onConnection(socket.on('error', () => undefined))).unref()
     try {
       // Without `exclusive`, a `node:cluster` worker's socket would belong to the primary.
       await new Promise<void>((done, failed) => server.on('error', failed).listen({ path: this.#addressOf(bound), exclusive: true }, done))
-      await (IS_WINDOWS ? fs.writeFile(join(this.#path, file), '') : fs.rename(join(this.#path, bound), join(this.#path, file)))
+      if (IS_WINDOWS) writeFileSync(join(this.#path, file), '')
+      else renameSync(join(this.#path, bound), join(this.#path, file))
       return server
     } catch (error) {
       server.close()
@@ -169,18 +223,4 @@ function inodeOf(path: string): bigint | undefined {
   } catch {
     return undefined
   }
-}
-
-/** Throws DATA_DIRECTORY if the data directory has this entry, and it belongs to another user. */
-async function requireOwner(dataDir: string, name: string): Promise<void> {
-  const stats = await fs.lstat(join(dataDir, name)).catch((error: Error) => (codeOf(error) === 'ENOENT' ? null : Promise.reject(error)))
-  if (IS_WINDOWS || stats === null || stats.uid === process.geteuid?.()) return
-  // Some mounts report one owner for all files, so compare with a new file.
-  const probe = join(dataDir, `lock-${randomBytes(8).toString('hex')}.probe`)
-  await fs.writeFile(probe, '', { flag: 'wx', mode: 0o600 })
-  const { uid } = await fs.lstat(probe).finally(() => removeClaim(probe))
-  if (uid === stats.uid) return
-  throw new BalsaError('DATA_DIRECTORY', `cannot share data directory ${dataDir}: its ${name} belongs to user ${stats.uid}`, {
-    hint: `Run as that user: sudo -u '#${stats.uid}' COMMAND. To change the user, stop every process and run chown -R ${uid} ${shellWord(dataDir)}`,
-  })
 }

@@ -11,7 +11,6 @@
 import { spawn } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { codeOf } from '@balsa/raft/internal'
 
 export type Release = () => Promise<void>
@@ -23,8 +22,8 @@ export interface SystemLock {
 }
 
 // Use plain descriptors, because garbage collection would close a FileHandle and release its lock.
-const open = promisify(fs.open)
-const close = promisify(fs.close)
+const open = async (path: string, flags: fs.OpenMode, mode?: number): Promise<number> => fs.openSync(path, flags, mode)
+const close = async (descriptor: number): Promise<void> => fs.closeSync(descriptor)
 
 /** From sys/fcntl.h and uv/win.h. Node.js passes these flags on, but does not export them. */
 const O_EXLOCK = 0x20

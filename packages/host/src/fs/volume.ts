@@ -1,8 +1,8 @@
 /** Tells a volume from storage that ends with its container. */
-import { existsSync } from 'node:fs'
-import { open, readFile, statfs } from 'node:fs/promises'
+import { closeSync, existsSync, fstatSync, openSync, statfsSync } from 'node:fs'
 import { dirname, parse, resolve } from 'node:path'
 import { BalsaError, messageOf } from '@balsa/raft'
+import { readFile } from './without-pool.js'
 
 /** The types that Linux reports for tmpfs and ramfs. */
 const IN_MEMORY = new Set([0x01021994, 0x858458f6])
@@ -11,7 +11,7 @@ const IN_MEMORY = new Set([0x01021994, 0x858458f6])
 export async function requireVolume(directory: string): Promise<void> {
   let existing = resolve(directory)
   while (!existsSync(existing) && dirname(existing) !== existing) existing = dirname(existing)
-  const isInMemory = IN_MEMORY.has((await statfs(existing)).type)
+  const isInMemory = IN_MEMORY.has(statfsSync(existing).type)
   if (!isInMemory && (await mountOf(existing)) !== (await mountOf(parse(process.execPath).root))) return
   throw new BalsaError(
     'DATA_DIRECTORY',
@@ -24,13 +24,16 @@ export async function requireVolume(directory: string): Promise<void> {
 
 /** Identifies the mount that holds a directory. Prefers Linux's mount id, because a bind mount may share its device with the root. */
 async function mountOf(directory: string): Promise<string> {
-  const handle = await open(directory, 'r').catch((cause: unknown) => {
-    throw new BalsaError('DATA_DIRECTORY', `cannot tell whether ${directory} is on a volume: ${messageOf(cause)}`, { cause })
-  })
+  let descriptor: number
   try {
-    const info = await readFile(`/proc/self/fdinfo/${handle.fd}`, 'latin1').catch(() => '')
-    return /^mnt_id:.*/m.exec(info)?.[0] ?? `device ${(await handle.stat()).dev}`
+    descriptor = openSync(directory, 'r')
+  } catch (cause) {
+    throw new BalsaError('DATA_DIRECTORY', `cannot tell whether ${directory} is on a volume: ${messageOf(cause)}`, { cause })
+  }
+  try {
+    const info = await readFile(`/proc/self/fdinfo/${descriptor}`).then(String, () => '')
+    return /^mnt_id:.*/m.exec(info)?.[0] ?? `device ${fstatSync(descriptor).dev}`
   } finally {
-    await handle.close()
+    closeSync(descriptor)
   }
 }

@@ -1,5 +1,5 @@
 /** Notices a `dataDir` that has moved into or out of a subdirectory, as from `./data` to `./data/w0`, and so left its data behind. */
-import { readdir } from 'node:fs/promises'
+import { readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { findIdentity } from '@balsa/raft'
 import { nodePorts } from './node-ports.js'
@@ -10,7 +10,7 @@ export async function warnOfNestedData(directory: string, warn: (message: string
   const hasIdentity = async (path: string): Promise<boolean> => (await findIdentity(fileSystem, path, crc32)) !== null
   // The lifecycle reports an unreadable identity of this member. Other directories may belong to other users.
   if (await hasIdentity(directory).catch(() => true)) return
-  for (const other of [...ancestorsOf(directory), ...(await subdirectoriesOf(directory))]) {
+  for (const other of [...ancestorsOf(directory), ...subdirectoriesOf(directory)]) {
     if (!(await hasIdentity(other).catch(() => false))) continue
     return warn(
       `this directory is new, and does not have the data in ${other}. To keep that data, stop and open that directory instead. ` +
@@ -24,7 +24,10 @@ function ancestorsOf(path: string): string[] {
   return parent === path ? [] : [parent, ...ancestorsOf(parent)]
 }
 
-async function subdirectoriesOf(path: string): Promise<string[]> {
-  const entries = await readdir(path, { withFileTypes: true }).catch(() => [])
-  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(path, name))
+function subdirectoriesOf(path: string): string[] {
+  try {
+    return readdirSync(path, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? join(path, entry.name) : []))
+  } catch {
+    return []
+  }
 }

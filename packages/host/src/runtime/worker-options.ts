@@ -1,4 +1,6 @@
+import { realpathSync } from 'node:fs'
 import type { WorkerOptions } from 'node:worker_threads'
+import { codeOf } from '@balsa/raft/internal'
 import { isRestricted } from './permissions.js'
 
 /** Matches the flags that load Yarn's Plug'n'Play hooks, without which a worker cannot load any package. */
@@ -30,4 +32,14 @@ export function withoutPreloads(
   // If no flag enables the permission model, it was enabled elsewhere, as in a configuration file. Inherit all options to keep it on.
   if (restricted && ![...flags, ...inEnv].some((word) => PERMISSION_SWITCH.test(unquoted(word)))) return {}
   return { execArgv: flags, env: { ...env, NODE_OPTIONS: [...(given.match(RESOLVER) ?? []), ...inEnv].join(' ') } }
+}
+
+/** Whether the working directory has been deleted. Every new worker then fails. `process.cwd()` cannot tell, because it caches its result. */
+export function isWorkingDirectoryGone(): boolean {
+  try {
+    realpathSync.native('.')
+    return false
+  } catch (error) {
+    return codeOf(error) === 'ENOENT'
+  }
 }

@@ -1,6 +1,6 @@
-import { stat } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
+import { stat } from '../fs/without-pool.js'
 import { readPemFile } from './pem.js'
 import { readRevokedSerials } from './revocation-list.js'
 import { secureContextOptions, type TlsOptions } from './tls-options.js'

@@ -2,10 +2,17 @@
  * Hashes passwords with scrypt (RFC 7914). Hashing is deliberately slow, so it has its own thread: Node's thread pool syncs the log, and
  * commits would otherwise wait for logins.
  */
-import { createHmac, randomBytes, type scryptSync, timingSafeEqual } from 'node:crypto'
-import type { compileFunction } from 'node:vm'
+import { createHmac, randomBytes, scrypt, type scryptSync, timingSafeEqual } from 'node:crypto'
+import { compileFunction } from 'node:vm'
 import { type MessagePort, Worker } from 'node:worker_threads'
-import { hasRoomForThread, mayStartWorkers, notPermitted, SMALL_CODE_RANGE_MB, withoutPreloads } from '@balsa/host/internal'
+import {
+  hasRoomForThread,
+  isWorkingDirectoryGone,
+  mayStartWorkers,
+  notPermitted,
+  SMALL_CODE_RANGE_MB,
+  withoutPreloads,
+} from '@balsa/host/internal'
 import { type AuthState, bytesEqual } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
@@ -65,6 +72,20 @@ function runThread(load: (name: string) => unknown, keyBytes: number): void {
     const options = { N: 2 ** costLog2, r: 8, p: 1, maxmem: 256 * 2 ** costLog2 * 8 }
     parentPort.postMessage(new Uint8Array(crypto.scryptSync(password, salt, keyBytes, options)))
   })
+}
+
+/** Does the thread's work without a thread: scrypt in Node's pool, and bcrypt in slices on the event loop. */
+async function deriveWithoutThread({ password, salt, costLog2, bcrypt }: Job): Promise<Uint8Array> {
+  if (bcrypt !== undefined) {
+    const library = {} as { hash(text: string, settings: string): Promise<string> }
+    const load = (name: string): unknown => process.getBuiltinModule(name)
+    Reflect.apply(compileFunction(bcrypt, ['module', 'exports', 'require']), {}, [{}, library, load])
+    return new TextEncoder().encode(await library.hash(password, String.fromCharCode(...salt)))
+  }
+  const options = { N: 2 ** costLog2, r: 8, p: 1, maxmem: 256 * 2 ** costLog2 * 8 }
+  return new Promise((resolve, reject) =>
+    scrypt(password, salt, KEY_BYTES, options, (error, key) => (error ? reject(error) : resolve(key))),
+  )
 }
 
 interface Waiting {
@@ -162,6 +183,8 @@ export class Passwords {
     // An idle worker must not keep the process alive.
     if (this.#running === null) return this.#worker?.unref()
     const { job } = this.#running
+    // Node.js starts no worker once the working directory is deleted, as a deploy that prunes old releases does.
+    if (this.#worker === null && isWorkingDirectoryGone()) return void deriveWithoutThread(job).then(this.#finish, this.#onError)
     const worker = (this.#worker ??= this.#start())
     worker.ref()
     worker.postMessage({ ...job, salt: new Uint8Array(job.salt) })
@@ -170,21 +193,23 @@ export class Passwords {
   #start(): Worker {
     const options = { eval: true, resourceLimits: { codeRangeSizeMb: SMALL_CODE_RANGE_MB }, ...withoutPreloads() }
     const worker = new Worker(`(${String(runThread)})(process.getBuiltinModule, ${KEY_BYTES})`, options)
-    worker.on('message', (key: Uint8Array) => {
-      const done = this.#running
-      done?.resolve(key)
-      // Share the result with identical checks: an application's processes all reconnect at once, as the same user.
-      for (const same of done === null ? [] : this.#waiting.take(({ job }) => isSame(job, done.job))) {
-        same.unsubscribe()
-        same.resolve(key)
-      }
-      this.#runNext()
-    })
-    worker.on('error', (error: Error) => {
-      this.#worker = null
-      this.#fail(new BalsaError('UNAVAILABLE', `passwords cannot be checked: ${error.message}`, { cause: error }))
-    })
-    return worker
+    return worker.on('message', this.#finish).on('error', this.#onError)
+  }
+
+  readonly #finish = (key: Uint8Array): void => {
+    const done = this.#running
+    done?.resolve(key)
+    // Share the result with identical checks: an application's processes all reconnect at once, as the same user.
+    for (const same of done === null ? [] : this.#waiting.take(({ job }) => isSame(job, done.job))) {
+      same.unsubscribe()
+      same.resolve(key)
+    }
+    this.#runNext()
+  }
+
+  readonly #onError = (error: Error): void => {
+    this.#worker = null
+    this.#fail(new BalsaError('UNAVAILABLE', `passwords cannot be checked: ${error.message}`, { cause: error }))
   }
 
   #fail(error: BalsaError): void {

@@ -1,5 +1,5 @@
 /** The certificates, keys and secrets that a member's flags name. */
-import { stat } from 'node:fs/promises'
+import { statSync } from 'node:fs'
 import { certificateFault, ensureSelfSigned, parseAddress, requireSecret, readTextFile, TlsFiles, type TlsSource } from '@balsa/host'
 import { watchExpiry } from '@balsa/host/internal'
 import { BalsaError, type Clock, messageOf } from '@balsa/raft'
@@ -112,6 +112,6 @@ async function readSecret(flag: string, file: string, logger: Logger): Promise<s
 }
 
 async function warnIfPublic(file: string, logger: Logger): Promise<void> {
-  const { mode } = await stat(file)
+  const { mode } = statSync(file)
   if (process.platform !== 'win32' && (mode & 0o004) !== 0) logger.warn({ file }, 'every user of this machine can read this key: chmod 600')
 }

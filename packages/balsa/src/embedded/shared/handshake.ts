@@ -11,14 +11,11 @@
  * Each line has a `proof` that its sender knows the entry's name. A Windows pipe lacks the directory's permissions, and another user
  * can take its name once the member is dead. Releases must be able to share a store, so fields may only be added.
  */
-import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { ManagementRequest } from '../management.js'
 import { fromPlain, type PlainError } from '../thread-protocol.js'
 import type { Role } from './openings.js'
-
-export const MEMBER_PREFIX = 'm-'
-export const drawMemberName = (): string => MEMBER_PREFIX + randomBytes(12).toString('hex')
 
 export type Hello =
   | { readonly purpose: 'attach'; readonly role: Role }
@@ -30,6 +27,8 @@ export interface Greeting {
   readonly clusterVersion: number
   /** The member's options, as `describeOptions` gives them. */
   readonly options: Readonly<Record<string, string>>
+  /** When the member's process opened the store, as the time of its entry. Release 0.8.0 does not send it. */
+  readonly openedMs?: number
 }
 
 interface Reply {

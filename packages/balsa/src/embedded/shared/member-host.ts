@@ -16,8 +16,8 @@ import type { OpenContext } from '../opening.js'
 import { startMember } from '../start-member.js'
 import type { StoreSettings } from '../store-options.js'
 import { noChecksum, toPlain } from '../thread-protocol.js'
-import { drawMemberName, type Greeting, type Hello, MEMBER_PREFIX, receiveHello, reply } from './handshake.js'
-import { isAnyAlive, isOpen, type Opener, pruneOpeners } from './openings.js'
+import { type Greeting, type Hello, receiveHello, reply } from './handshake.js'
+import { drawMemberName, entryNameOf, isAnyAlive, isClaim, isOpen, MEMBER_PREFIX, type Opener, pruneOpeners } from './openings.js'
 import { describeOptions } from './option-differences.js'
 import { VersionHold } from './version-hold.js'
 
@@ -43,7 +43,12 @@ export function hostMember(settings: StoreSettings, opener: Opener, context: Ope
   const attempt = async () => new MemberHost(await SocketsDirectory.open(settings.dataDir), settings, opener).start(context)
   // Try twice, because a short-lived host may have come and gone unseen during one attempt.
   const confirmed = () => attempt().catch((error: Error) => (codeOf(error) === 'LOCKED' ? attempt() : Promise.reject(error)))
-  return whenUnlocked({ waitForDataDirMs: settings.waitForDataDirMs, signal: context.signal }, context.warn, confirmed)
+  const reported = () =>
+    confirmed().catch((error: unknown) => {
+      if (error instanceof BalsaError && error.code === 'LOCKED') context.onLocked?.(error)
+      throw error
+    })
+  return whenUnlocked({ waitForDataDirMs: settings.waitForDataDirMs, signal: context.signal }, context.warn, reported)
 }
 
 class MemberHost {
@@ -51,7 +56,8 @@ class MemberHost {
   readonly #settings: StoreSettings
   readonly #opener: Opener
   readonly #versions: VersionHold
-  readonly #name = drawMemberName()
+  readonly #name: string
+  readonly #openedMs: number
   readonly #connections = new Set<Socket>()
   #stopListening: (() => Promise<void>) | null = null
   #adopt: ((socket: Socket) => Promise<void>) | undefined
@@ -63,6 +69,8 @@ class MemberHost {
     this.#sockets = sockets
     this.#settings = settings
     this.#opener = opener
+    this.#name = drawMemberName(opener.token)
+    this.#openedMs = sockets.createdMs({ name: entryNameOf(opener), pid: process.pid })
     this.#versions = new VersionHold(sockets, opener)
   }
 
@@ -93,11 +101,11 @@ class MemberHost {
   }
 
   async #hasRival(): Promise<boolean> {
-    const others = this.#sockets.list(MEMBER_PREFIX).filter(({ name }) => name !== this.#name)
-    return isAnyAlive(this.#sockets, others)
+    const others = this.#sockets.list(MEMBER_PREFIX).filter((entry) => entry.name !== this.#name && !isClaim(entry))
+    return (await isAnyAlive(this.#sockets, others)) || this.#sockets.hasUnlistedListener()
   }
 
-  /** A script that exits without closing its store leaves an entry at each run. */
+  /** A script that is killed leaves an entry at each run. */
   #pruneSoon(): void {
     if (this.#isPruneDue) return
     this.#isPruneDue = true
@@ -146,7 +154,7 @@ class MemberHost {
         socket.once('close', () => this.#pruneSoon())
         await locks.sweep()
         const clusterVersion = Math.max(member.service.versions.clusterVersion, this.#versions.allowed)
-        return respond({ clusterVersion, options: describeOptions(this.#settings) } satisfies Greeting)
+        return respond({ clusterVersion, options: describeOptions(this.#settings), openedMs: this.#openedMs } satisfies Greeting)
       }
       case 'manage':
         return respond(await manage(member, hello.request))
@@ -157,7 +165,7 @@ class MemberHost {
         await this.#adopt?.(socket)
         return respond()
       default:
-        throw new BalsaError('UNSUPPORTED', `process ${process.pid}, which runs the store's member, has an older release of Balsa`)
+        throw new BalsaError('UNSUPPORTED', "the process that runs the store's member has an older release of Balsa")
     }
   }
 }

@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { NodeRandom } from '@balsa/host'
-import { requireVolume, SocketsDirectory } from '@balsa/host/internal'
+import { describeProcess, requireVolume, SocketsDirectory } from '@balsa/host/internal'
 import { drawIncarnationToken, maxClusterVersionOf, requireSupported } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { keepWorkerCode, MemberThread } from '../member-thread.js'
@@ -13,8 +13,10 @@ import { type OpenContext, ReasonLog, WARN_AFTER_MS } from '../opening.js'
 import type { StoreSettings } from '../store-options.js'
 import { fromPlain, toPlain } from '../thread-protocol.js'
 import { greet, type Hello } from './handshake.js'
-import { type Attachment, MemberSearch, notResponding, type Route, type SearchPlan } from './member-search.js'
-import { entryNameOf, isOpen, type Role } from './openings.js'
+import type { Attachment } from './host-dials.js'
+import { MemberSearch, type Route, type SearchPlan } from './member-search.js'
+import { waitingFor } from './obstacles.js'
+import { entryNameOf, isOpen, memberPrefixOf, type Role } from './openings.js'
 import { describeOptions, optionDifferences } from './option-differences.js'
 
 const RETRY_MS = 10
@@ -31,12 +33,12 @@ export class MemberLink {
   /** Rejects if the member, running here, has failed to close. */
   readonly #following: Promise<void>
 
-  private constructor(plan: SearchPlan, route: Route, unlist: () => Promise<void>) {
+  private constructor(plan: SearchPlan, route: Route, unlist: () => Promise<void>, onEnd: () => void) {
     this.#plan = { ...plan, context: { ...plan.context, signal: this.#stop.signal } }
     this.#unlist = unlist
     this.#state = route
     this.stopped = new Promise((resolve) => this.#stop.signal.addEventListener('abort', () => resolve(this.#failure)))
-    this.#following = this.#follow(route)
+    this.#following = this.#follow(route).finally(onEnd)
     this.#following.catch(() => undefined)
   }
 
@@ -46,15 +48,18 @@ export class MemberLink {
     const opener = { role, token: drawIncarnationToken(new NodeRandom()), maxVersion: maxClusterVersionOf(settings.tuning) }
     const sockets = await SocketsDirectory.create(settings.dataDir)
     const plan = { sockets, settings: { ...settings, dataDir: sockets.dataDir }, opener, context, useWorker }
+    const cancelExitTask = sockets.unlistAtExit(memberPrefixOf(opener.token))
     let unlist: (() => Promise<void>) | null = null
     try {
       unlist = await sockets.listen(entryNameOf(opener), (socket) => socket.destroy())
-      if (unlist !== null) return new MemberLink(plan, await firstRoute(plan), unlist)
+      if (unlist !== null) return new MemberLink(plan, await firstRoute(plan), unlist, cancelExitTask)
     } catch (error) {
+      cancelExitTask()
       await unlist?.()
       await sockets.close()
       throw error
     }
+    cancelExitTask()
     await sockets.close()
     return null
   }
@@ -80,7 +85,7 @@ export class MemberLink {
   /** Says why a request has had no response. Undefined if the member runs here. */
   get obstacle(): BalsaError | undefined {
     if (this.#state instanceof MemberSearch) return this.#state.obstacle
-    return this.#state instanceof MemberThread ? undefined : notResponding(this.#state.entry, this.dataDir)
+    return this.#state instanceof MemberThread ? undefined : waitingFor(this.#plan.sockets, { as: 'host', entry: this.#state.entry })
   }
 
   isOpen(token: string): Promise<boolean> {
@@ -129,7 +134,7 @@ export class MemberLink {
     let route = first
     try {
       while (await this.#outlives(route)) {
-        const search = new MemberSearch(this.#plan, 'takeover')
+        const search = new MemberSearch(this.#plan, route)
         this.#state = search
         await leave(route)
         route = await search.run()
@@ -140,7 +145,7 @@ export class MemberLink {
     }
     this.#stop.abort()
     for (const socket of this.#dialed) socket.destroy()
-    // Leave the line first, so that no other opening waits for this one's turn.
+    // Remove this opening's entry first, so that no other opening takes it for the successor.
     await this.#unlist()
     await this.#plan.sockets.close()
     await leave(route)
@@ -169,9 +174,9 @@ async function leave(route: Route): Promise<void> {
 }
 
 async function firstRoute(plan: SearchPlan): Promise<Route> {
-  const search = new MemberSearch(plan, 'opening')
+  const search = new MemberSearch(plan, null)
   const log = new ReasonLog('openStore', plan.context.warn)
-  const timer = setInterval(() => search.isWaitingForHost && log.report(search.obstacle.message), WARN_AFTER_MS)
+  const timer = setInterval(() => search.isWaitingForAnother && log.report(search.obstacle.message), WARN_AFTER_MS)
   const route = await search.run().finally(() => clearInterval(timer))
   try {
     if (route instanceof MemberThread) return route
@@ -184,9 +189,10 @@ async function firstRoute(plan: SearchPlan): Promise<Route> {
   }
 }
 
-function checkGreeting({ settings, opener, context }: SearchPlan, { entry, greeting }: Attachment): void {
+function checkGreeting({ sockets, settings, opener, context }: SearchPlan, { entry, greeting }: Attachment): void {
   requireSupported(`the store in ${settings.dataDir}`, greeting.clusterVersion, opener.maxVersion)
   const differences = opener.role === 'tool' ? [] : optionDifferences(describeOptions(settings), greeting.options)
-  if (differences.length > 0)
-    context.warn(`openStore: the options of process ${entry.pid} apply for as long as it runs the store: ${differences.join('; ')}`)
+  if (differences.length === 0) return
+  const host = describeProcess(sockets.localPidOf(entry))
+  context.warn(`openStore: the options of ${host} apply for as long as it runs the store: ${differences.join('; ')}`)
 }

@@ -1,34 +1,32 @@
 /**
- * Finds the process that runs a shared store's member, or starts the member here. Only the directory's lock decides who runs it. The
- * openings take turns in asking for the lock merely because each attempt costs a thread.
+ * Finds the process that runs a shared store's member, or starts the member here. At each poll, the first rule that applies decides:
+ *
+ * 1. A host has responded: attach to it.
+ * 2. A host has the directory's lock, or another opening is starting the member: wait.
+ * 3. Another opening is the successor (`successorOf`): give it a moment to claim the start.
+ * 4. Claim the start (start-claim.ts), and start the member.
+ *
+ * For example, `server` runs the member and is killed. Its successor is `mail`, which comes to rule 4 at once. `cron` waits under rule 3
+ * until it sees the claim, then under rule 2, and then attaches. If `mail` is blocked and claims nothing, `cron` goes on to rule 4.
  */
 import { existsSync } from 'node:fs'
-import type { Socket } from 'node:net'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { SocketEntry, SocketsDirectory } from '@balsa/host/internal'
 import { BalsaError, IDENTITY_NAME, messageOf } from '@balsa/raft'
 import { codeOf } from '@balsa/raft/internal'
 import { MemberThread } from '../member-thread.js'
 import type { OpenContext } from '../opening.js'
 import type { StoreSettings } from '../store-options.js'
-import { greet, type Greeting, MEMBER_PREFIX } from './handshake.js'
-import { firstAlive, isAnyAlive, listOpeners, type Opener } from './openings.js'
+import { type Attachment, HostDials } from './host-dials.js'
+import { type AwaitedProcess, waitingFor } from './obstacles.js'
+import { type Opener, successorOf } from './openings.js'
+import { claimStart, type Withdraw } from './start-claim.js'
 
-const POLL_MS = 15
-/** Enough for a thread to load its code and listen. After each such period, twice as many openings may try. */
-const TURN_MS = 400
-/** How long to wait for a host that does not have the lock. It may have been suspended before it asked. */
-const PATIENCE_MS = 2000
+/** How many polls the successor has for its claim. If it is late, another opening runs the member, and there is still only one start. */
+const SUCCESSOR_POLLS = 8
 /** How long one thread of an open store waits for a process that does not share. */
 const LOCKED_WAIT_MS = 60_000
 const SHORTAGES: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
-
-export interface Attachment {
-  readonly entry: SocketEntry
-  readonly socket: Socket
-  readonly greeting: Greeting
-}
 
 export type Route = MemberThread | Attachment
 
@@ -40,53 +38,97 @@ export interface SearchPlan {
   readonly useWorker: boolean
 }
 
-export const notResponding = ({ pid }: SocketEntry, dataDir: string): BalsaError =>
-  new BalsaError('UNAVAILABLE', `process ${pid}, which runs the store in ${dataDir}, does not respond`, {
-    hint: `If it is suspended, resume it (kill -CONT ${pid}) or end it. Another process then takes over.`,
-  })
-
 export class MemberSearch {
   readonly #plan: SearchPlan
-  readonly #isTakeover: boolean
+  readonly #departed: Route | null
+  readonly #dials: HostDials
   readonly #timeoutMs: number
   readonly #startMs = performance.now()
-  /** The host whose greeting is awaited. */
-  #awaited: SocketEntry | undefined
+  #successorPolls = 0
+  #awaited: AwaitedProcess | undefined
   #locked: BalsaError | null = null
 
-  /** A search for a takeover has no time limit: each waiting call has its own. */
-  constructor(plan: SearchPlan, occasion: 'opening' | 'takeover') {
+  /** `departed` is the route that was lost, or null while the store opens. A takeover has no time limit: each waiting call has its own. */
+  constructor(plan: SearchPlan, departed: Route | null) {
     this.#plan = plan
-    this.#isTakeover = occasion === 'takeover'
-    this.#timeoutMs = this.#isTakeover ? Infinity : plan.settings.openTimeoutMs + (plan.settings.waitForDataDirMs ?? 0)
+    this.#departed = departed
+    this.#dials = new HostDials(plan.sockets, plan.opener.role)
+    this.#timeoutMs = departed === null ? plan.settings.openTimeoutMs + (plan.settings.waitForDataDirMs ?? 0) : Infinity
   }
 
-  get isWaitingForHost(): boolean {
+  get isWaitingForAnother(): boolean {
     return this.#awaited !== undefined
   }
 
   /** What the search waits for. */
   get obstacle(): BalsaError {
-    const { dataDir } = this.#plan.sockets
+    const { sockets } = this.#plan
     if (this.#locked !== null) return new BalsaError('UNAVAILABLE', this.#locked.message, { hint: this.#locked.hint })
-    if (this.#awaited !== undefined) return notResponding(this.#awaited, dataDir)
-    return new BalsaError('UNAVAILABLE', `no process has started the store in ${dataDir} yet`, { hint: 'Retry, or allow more time.' })
+    if (this.#awaited !== undefined) return waitingFor(sockets, this.#awaited)
+    const hint = 'Retry, or allow more time.'
+    return new BalsaError('UNAVAILABLE', `no process has started the store in ${sockets.dataDir} yet`, { hint })
   }
 
   async run(): Promise<Route> {
-    for (;;) {
-      try {
-        this.#check()
-        const found = await this.#attach(await this.#turnMs())
-        const route = found === 'own turn' ? await this.#start() : found
+    try {
+      for (;;) {
+        const route = await this.#poll().catch((cause: unknown) => this.#tolerate(cause))
         if (route !== null) return route
-      } catch (cause) {
-        this.#check()
-        if (cause instanceof BalsaError) throw cause
-        if (!SHORTAGES.has(codeOf(cause))) throw new BalsaError('IO_ERROR', `cannot reach the shared store: ${messageOf(cause)}`, { cause })
+        this.#checkTime()
+        await this.#dials.pause()
       }
-      this.#checkTime()
-      await sleep(POLL_MS)
+    } finally {
+      this.#dials.reset()
+    }
+  }
+
+  async #poll(): Promise<Route | null> {
+    const { sockets, opener } = this.#plan
+    this.#check()
+    const attachment = await this.#dials.poll()
+    if (attachment !== null) return attachment
+    this.#awaited = await this.#findAwaited()
+    if (this.#awaited?.as === 'host') this.#locked = null
+    if (this.#awaited !== undefined) return null
+    const withdraw = await claimStart(sockets, opener, this.#dials.has)
+    return withdraw === null ? null : this.#start(withdraw)
+  }
+
+  async #findAwaited(): Promise<AwaitedProcess | undefined> {
+    const { lockHolder, starter } = this.#dials
+    if (lockHolder !== undefined) return { as: 'host', entry: lockHolder }
+    if (starter !== undefined) return { as: 'starter', entry: starter }
+    const successor = await this.#successor()
+    return successor && { as: 'successor', entry: successor }
+  }
+
+  /** Returns the opening to which this one leaves the start for now. A tool leaves it to the applications for as long as one is open. */
+  async #successor(): Promise<SocketEntry | undefined> {
+    const { sockets, opener } = this.#plan
+    const departed = this.#departed
+    if (opener.role === 'app' && (departed === null || this.#successorPolls++ >= SUCCESSOR_POLLS)) return undefined
+    const successor = await successorOf(sockets, departed instanceof MemberThread ? undefined : departed?.greeting.openedMs)
+    return successor?.token === opener.token ? undefined : successor
+  }
+
+  /** Returns null if another process has the lock. */
+  async #start(withdraw: Withdraw): Promise<MemberThread | null> {
+    const { settings, opener, context, useWorker } = this.#plan
+    const isTakeover = this.#departed !== null
+    const waitForDataDirMs = isTakeover ? LOCKED_WAIT_MS : settings.waitForDataDirMs
+    // Give up the claim while a process that does not share has the lock, so that the other openings find that out too.
+    const onLocked = (error: BalsaError): void => {
+      if (isTakeover) this.#locked = error
+      void withdraw()
+    }
+    try {
+      return await MemberThread.open({ ...settings, waitForDataDirMs, opener }, { ...context, onLocked }, useWorker)
+    } catch (error) {
+      if (codeOf(error) === 'UNAVAILABLE' || (codeOf(error) === 'LOCKED' && isTakeover)) return null
+      throw error
+    } finally {
+      this.#dials.reset()
+      await withdraw()
     }
   }
 
@@ -95,49 +137,10 @@ export class MemberSearch {
     if (context.signal.aborted)
       throw new BalsaError('ABORTED', `openStore was aborted: ${this.obstacle.message}`, { cause: context.signal.reason })
     // Otherwise an open store would go on with an empty directory, or with another store's.
-    if (!sockets.isIntact || (this.#isTakeover && !existsSync(join(sockets.dataDir, IDENTITY_NAME))))
+    if (!sockets.isIntact || (this.#departed !== null && !existsSync(join(sockets.dataDir, IDENTITY_NAME))))
       throw new BalsaError('DATA_DIRECTORY', `files in ${sockets.dataDir} were deleted or moved while the store was open`, {
         hint: 'Stop every process that shares the directory before you change it.',
       })
-  }
-
-  /** Returns how long to leave the member to others. At a takeover the newest opening is first, because a deploy ends the older ones. */
-  async #turnMs(): Promise<number> {
-    const { sockets, opener } = this.#plan
-    const all = listOpeners(sockets)
-    const apps = all.filter(({ role }) => role === 'app')
-    if (opener.role === 'tool' && (await isAnyAlive(sockets, apps))) return Infinity
-    const line = all.filter(({ role }) => role === opener.role).map((entry) => ({ ...entry, createdMs: sockets.createdMs(entry) }))
-    line.sort((a, b) => a.createdMs - b.createdMs || (a.token < b.token ? -1 : 1))
-    if (this.#isTakeover) line.reverse()
-    const ahead = line.slice(0, Math.max(0, line.map(({ token }) => token).indexOf(opener.token)))
-    return TURN_MS * Math.log2(1 + ahead.length - (await firstAlive(sockets, ahead)))
-  }
-
-  /** Greets every host that appears, and returns the first that responds. Returns null if the turns must be counted again. */
-  async #attach(turnMs: number): Promise<Attachment | 'own turn' | null> {
-    const { sockets, opener } = this.#plan
-    const startMs = performance.now()
-    const dials = new HostDials(sockets, opener)
-    try {
-      for (;;) {
-        await dials.greetNew()
-        const { attached, awaited } = dials
-        if (attached !== null) return dials.keep(attached)
-        const holder = awaited.find((entry) => sockets.hasLock(entry))
-        this.#awaited = holder ?? awaited[0]
-        if (holder !== undefined) this.#locked = null
-        const waitedMs = performance.now() - startMs
-        const isOver = awaited.length === 0 && (dials.hasLostOne || (turnMs === Infinity && waitedMs >= TURN_MS))
-        if (!isOver && holder === undefined && waitedMs >= turnMs + (awaited.length === 0 ? 0 : PATIENCE_MS)) return 'own turn'
-        if (isOver) return null
-        this.#checkTime()
-        await sleep(POLL_MS)
-        this.#check()
-      }
-    } finally {
-      dials.close()
-    }
   }
 
   #checkTime(): void {
@@ -146,64 +149,10 @@ export class MemberSearch {
     throw new BalsaError('DEADLINE', `opening the store timed out after ${this.#timeoutMs} ms: ${message}`, { hint })
   }
 
-  /** Returns null if another process has the lock. */
-  async #start(): Promise<MemberThread | null> {
-    const { settings, opener, context, useWorker } = this.#plan
-    const whileOpen = this.#locked === null ? 0 : LOCKED_WAIT_MS
-    const waitForDataDirMs = this.#isTakeover ? whileOpen : settings.waitForDataDirMs
-    try {
-      return await MemberThread.open({ ...settings, waitForDataDirMs, opener }, context, useWorker)
-    } catch (error) {
-      if (error instanceof BalsaError && error.code === 'LOCKED' && this.#isTakeover) this.#locked = error
-      else if (codeOf(error) !== 'UNAVAILABLE') throw error
-      return null
-    }
-  }
-}
-
-/** The connections of one round of a search. */
-class HostDials {
-  attached: Attachment | null = null
-  /** Whether a host has closed its connection without a greeting. */
-  hasLostOne = false
-  readonly #sockets: SocketsDirectory
-  readonly #opener: Opener
-  readonly #seen = new Set<string>()
-  readonly #open = new Map<Socket, SocketEntry>()
-
-  constructor(sockets: SocketsDirectory, opener: Opener) {
-    this.#sockets = sockets
-    this.#opener = opener
-  }
-
-  get awaited(): SocketEntry[] {
-    return [...this.#open.values()]
-  }
-
-  async greetNew(): Promise<void> {
-    for (const entry of this.#sockets.list(MEMBER_PREFIX).filter(({ name }) => !this.#seen.has(name))) {
-      this.#seen.add(entry.name)
-      if (!(await this.#sockets.isAlive(entry))) continue
-      const socket = this.#sockets.connect(entry)
-      this.#open.set(socket, entry)
-      greet(socket, entry.name, { purpose: 'attach', role: this.#opener.role }).then(
-        (greeting) => void (this.attached = { entry, socket, greeting: greeting as Greeting }),
-        (error: unknown) => {
-          this.#open.delete(socket.destroy())
-          // On macOS, the entry of a thread that was terminated counts as alive for as long as its process runs.
-          this.hasLostOne ||= codeOf(error) !== 'ECONNREFUSED'
-        },
-      )
-    }
-  }
-
-  /** Exempts the attachment from `close`. */
-  keep(attachment: Attachment): Attachment {
-    this.#open.delete(attachment.socket)
-    return attachment
-  }
-
-  close(): void {
-    for (const socket of this.#open.keys()) socket.destroy()
+  /** Lets the search go on after a shortage of descriptors or memory. Throws after any other failure. */
+  #tolerate(cause: unknown): null {
+    this.#check()
+    if (SHORTAGES.has(codeOf(cause instanceof BalsaError ? cause.cause : cause))) return null
+    throw cause instanceof BalsaError ? cause : new BalsaError('IO_ERROR', `cannot reach the shared store: ${messageOf(cause)}`, { cause })
   }
 }
