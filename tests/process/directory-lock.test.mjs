@@ -125,7 +125,10 @@ for (const [name, first, second] of /** @type {const} */ ([
     const directory = newDirectory()
     const owner = await contend(context, directory, { ...first, container: true })
     assert.equal(owner.outcome, 'held')
-    assert.match((await contend(context, directory, { ...second, container: true })).outcome, /^LOCKED .* process 1 .*waitForDataDirMs/)
+    assert.match(
+      (await contend(context, directory, { ...second, container: true })).outcome,
+      /^LOCKED .* a process in another PID namespace .*waitForDataDirMs/,
+    )
     await owner.kill()
     assert.equal((await contend(context, directory, { ...second, container: true })).outcome, 'held')
   })
