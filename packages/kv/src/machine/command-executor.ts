@@ -5,6 +5,7 @@ import { type Command, putsOf, refusalOf, requiredVersion, type WriteCommand, ty
 import { MAX_KEPT_RESPONSE_BYTES } from '../model/limits.js'
 import type { StoreWrites } from '../mvcc/mvcc-store.js'
 import { type CommandResult, keptResult, type RefusalCode } from '../model/result.js'
+import type { Reservations } from './reservations.js'
 import type { SessionTable } from './sessions.js'
 import type { Steps } from '../scheduling/steps.js'
 
@@ -15,11 +16,13 @@ export class CommandExecutor {
   readonly #guard: Guard
   readonly #sessions: SessionTable
   readonly #clusterVersion: () => number
+  readonly #reservations: Reservations | null
 
-  constructor(guard: Guard, sessions: SessionTable, clusterVersion: () => number) {
+  constructor(guard: Guard, sessions: SessionTable, clusterVersion: () => number, reservations: Reservations | null) {
     this.#guard = guard
     this.#sessions = sessions
     this.#clusterVersion = clusterVersion
+    this.#reservations = reservations
   }
 
   execute(writes: StoreWrites, command: Command, index: number): CommandResult {
@@ -63,8 +66,7 @@ export class CommandExecutor {
     if (answered !== null) return answered
     const invalid = this.#recordedRefusal(writes, command)
     const result = invalid === null ? yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys) : refused(invalid)
-    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
-    return result
+    return this.#recorded(command, result)
   }
 
   /** Checks cluster version and permissions at apply time, because the member that accepted the command may have had an older state. */
@@ -79,7 +81,13 @@ export class CommandExecutor {
     const answered = this.#answered(stamp)
     if (answered !== null) return answered
     const result = this.#executeChecked(writes, command, index)
-    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
+    return this.#recorded(command, result)
+  }
+
+  /** Only an authorized write gets here, and a retry does not. */
+  #recorded(command: WriteCommand, result: CommandResult): CommandResult {
+    if (command.stamp !== null) this.#sessions.record(command.stamp, this.#kept(result))
+    this.#reservations?.executed(command, result, this.#sessions.timeMs)
     return result
   }
 

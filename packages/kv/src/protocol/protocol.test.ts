@@ -8,7 +8,7 @@ import type { StoreEvent } from '../model/key-record.js'
 import { REFUSAL_CODES } from '../model/result.js'
 import { adminAnswer, adminRequest, membershipRole } from './admin.test-support.js'
 import type { ClientQuery, ClientQueryAnswer } from './queries.js'
-import type { ReadMode } from './read-mode.js'
+import { type ReadMode, YIELDS } from './read-mode.js'
 import { type ClientRequest, decodeRequest, MAX_CLIENT_FRAME_BYTES, requestIdOf, writeRequest } from './requests.js'
 import { decodeResponse, errorFromWire, type ServerResponse, wireError, writeResponse } from './responses.js'
 
@@ -34,6 +34,9 @@ const bytes = fc.uint8Array({ maxLength: 40 })
 const readMode: fc.Arbitrary<ReadMode> = fc.oneof(
   fc.constantFrom<ReadMode>({ consistency: 'linearizable' }, { consistency: 'lease' }, { consistency: 'stale' }),
   fc.record({ consistency: fc.constant('stale' as const), maxStaleMs: fc.nat() }),
+  fc
+    .record({ session: fc.maxSafeNat(), ifReserved: fc.constantFrom('refuse' as const, 'wait' as const) })
+    .map((yielding): ReadMode => ({ consistency: 'linearizable', [YIELDS]: yielding })),
 )
 const bound = fc.nat()
 const rangeRequest: fc.Arbitrary<RangeRequest> = fc.record({

@@ -24,6 +24,9 @@ const FIRST_BACKOFF_MS = 4
 const BACKOFF_MS_PER_WRITE = 2
 const MAX_BACKOFF_MS = 250
 
+const LOST = 'it lost to other writers of its keys'
+const LOST_HINT = 'Count with `increment`, or let every writer take a lock first.'
+
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
   error instanceof BalsaError && codes.includes(error.code)
 
@@ -35,6 +38,7 @@ export class Budget {
   readonly #call: string
   readonly #signal: AbortSignal | undefined
   #retries = 0
+  #hasLost = false
 
   constructor(environment: BudgetEnvironment, call: string, { signal, deadlineMs = environment.defaultDeadlineMs }: CallOptions) {
     this.#environment = environment
@@ -70,15 +74,29 @@ export class Budget {
     return this.remaining()
   }
 
+  /** Records that an update has had to start again, or to wait, because of another writer. */
+  lost(): void {
+    // On etcd an increment is itself an update.
+    this.#hasLost = this.#call !== 'increment'
+  }
+
   /** Returns the error to report. The last step of a spent budget knows only its own few milliseconds, and not the conflicts. */
   explain(error: unknown): unknown {
-    return hasCode(error, 'DEADLINE') && !this.hasTime ? this.spent() : error
+    if (!(error instanceof BalsaError) || this.hasTime) return error
+    if (error.code === 'DEADLINE') return this.spent()
+    if (error.code !== 'OUTCOME_UNKNOWN' || !this.#hasLost) return error
+    return new BalsaError('OUTCOME_UNKNOWN', `${this.spent().message}, and its last write got no response in time`, {
+      cause: error,
+      hint: `The write may have been applied: read the key before writing again. ${LOST_HINT}`,
+    })
   }
 
   spent(): BalsaError {
     const obstacle = this.#environment.backend?.obstacle
     const detail = obstacle?.message ?? `${this.#retries} retries`
-    return new BalsaError('DEADLINE', `${this.#call} did not finish within ${this.totalMs} ms (${detail})`, {
+    const message = `${this.#call} did not finish within ${this.totalMs} ms (${detail})`
+    if (this.#hasLost && obstacle === undefined) return new BalsaError('DEADLINE', `${message}: ${LOST}`, { hint: LOST_HINT })
+    return new BalsaError('DEADLINE', message, {
       hint: obstacle?.hint ?? 'Raise deadlineMs, or reduce the number of clients that write this key.',
     })
   }

@@ -125,7 +125,7 @@ export class CallOrder {
     }
   }
 
-  /** Records that the update has lost to another process again, and backs off. */
+  /** Records that the update has lost to another process again, or waits for its reservation. */
   keepsLosing(update: Ticket): void {
     this.#stuck?.keepsLosing(update)
     this.#findStuck()

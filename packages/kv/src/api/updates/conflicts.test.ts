@@ -1,3 +1,4 @@
+/** Tests updates that lose to plain writes, against which no reservation helps. */
 import process from 'node:process'
 import { type BalsaError, SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
@@ -6,46 +7,18 @@ import { rivalStores } from '../../store/rival-stores.test-support.js'
 const RIVAL_CALLS = 200
 const GAP_MS = 5
 
-/** The rival counts twice in each of the store's round trips, so no value that the store reads is still there when it writes. */
-async function setup() {
-  const stores = await rivalStores()
-  const { rival, sleep } = stores
-  const count = () => rival.json<{ n: number }>().update('k', ({ n } = { n: 0 }) => ({ n: n + 1 }))
-  const rivalEnded = Promise.all(Array.from({ length: RIVAL_CALLS }, (_, at) => sleep(1 + at * GAP_MS).then(count)))
-  return { ...stores, rivalEnded, json: stores.store.json<{ n: number }>() }
-}
-
-it('updates win against a rival that makes the same change, in call order and once each', async () => {
-  const { json, clock, rivalEnded } = await setup()
-  const ours = await clock.settled(Promise.all(Array.from({ length: 8 }, () => json.update('k', ({ n } = { n: 0 }) => ({ n: n + 1 })))))
-  const counts = ours.map((value) => Number(value?.n))
-  expect(counts).toEqual(counts.toSorted((a, b) => a - b))
-  expect(counts.at(-1)).toBeLessThan(RIVAL_CALLS / 2)
-  const theirs = await clock.settled(rivalEnded)
-  expect(new Set([...counts, ...theirs.map((value) => value?.n)]).size).toBe(RIVAL_CALLS + 8)
-  expect(await clock.settled(json.get('k'))).toEqual({ n: RIVAL_CALLS + 8 })
-})
-
-it('no update fails because of a value that was only assumed', async () => {
+it.each([1, 1000])('a function that adds %i runs only on stored values while a rival counts', async (by) => {
   const { store, rival, clock, sleep } = await rivalStores()
+  // The rival counts twice in each of the store's round trips, so no value that the store reads is still there when it writes.
+  const calls = 40
   let stored = 0
-  for (let at = 0; at < RIVAL_CALLS; at++) void sleep(1 + at * GAP_MS).then(async () => (stored = await rival.increment('k')))
-  let refusals = 0
-  const first = store.json<number>().update('k', (n = 0) => {
-    if (n > stored + 1) throw new Error(`refusal ${++refusals}`)
-    return n + 1
-  })
-  const others = [1, 2, 3].map(() => store.json<number>().update('k', (n = 0) => n + 1))
-  expect((await clock.settled(Promise.all([first, ...others]))).at(-1)).toBe(RIVAL_CALLS + 4)
-  expect(refusals).toBeGreaterThan(0)
-})
-
-it("a function runs only on stored values if the rival's changes differ from its own", async () => {
-  const { json, clock } = await setup()
-  const seen: number[] = []
-  const addMany = ({ n } = { n: 0 }) => ({ n: n + 1000 })
-  await clock.settled(Promise.all([json.update('k', (value) => (seen.push(value?.n ?? 0), addMany(value))), json.update('k', addMany)]))
-  expect(Math.max(...seen)).toBe(RIVAL_CALLS)
+  for (let at = 0; at < calls; at++) void sleep(1 + at * GAP_MS).then(async () => (stored = await rival.increment('k')))
+  const leads: number[] = []
+  const first = store.json<number>().update('k', (n = 0) => (leads.push(n - stored), n + by))
+  const second = store.json<number>().update('k', (n = 0) => n + by)
+  expect(await clock.settled(Promise.all([first, second]))).toEqual([calls + by, calls + 2 * by])
+  expect(leads.length).toBeGreaterThan(3)
+  expect(Math.max(...leads)).toBe(0)
 })
 
 it('updates that have lost to a rival fail with the error of a later read', async () => {
@@ -86,7 +59,7 @@ it.each(['throws', 'changes nothing', 'writes anyway'])(
       expect(buyers.map(({ hasWritten }) => hasWritten)).toEqual(buyers.map(({ last }) => last > 0 || kind === 'writes anyway'))
       expect(Number(await read())).toBe(2 - buyers.filter(({ hasWritten }) => hasWritten).length)
     }
-    expect(falseAlarms).toBeGreaterThan(0)
+    expect(falseAlarms).toBe(0)
   },
 )
 
