@@ -1,5 +1,5 @@
 // @ts-check
-/** One build's client and single-node member, joined by a modelled link. The clock, the disk and the link are the same for every build. */
+/** One build's clients and members, joined by a modelled link. The clock, the disk and the link are the same for every build. */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { crc32 } from 'node:zlib'
@@ -8,13 +8,14 @@ import { Link } from './link.mjs'
 
 const ENDPOINT = 'member:2379'
 const SYNC_MS = 1
+const PEER_DELAY = { minDelayMs: 0.1, maxDelayMs: 0.3 }
 /** Small, because the log preallocates its segments. */
 const SEGMENT_BYTES = 1024 * 1024
 const ignore = () => undefined
 
 /**
  * @typedef {{ roundTripMs?: number, megabits?: number }} Speed
- * @typedef {{ diskBytes?: number, clusterVersion?: number }} Member
+ * @typedef {{ diskBytes?: number, clusterVersion?: number, count?: number }} Member  `count` is the number of members, by default 1
  *
  * @typedef {object} Build
  * @property {typeof import('@balsa/raft')} raft
@@ -45,31 +46,52 @@ export class VirtualStore {
   #random
   #link
   #syncMs = SYNC_MS
-  #lifecycle
+  #lifecycles
 
   /** @param {Build} build @param {number} seed @param {Speed} speed @param {Member} member */
   constructor(build, seed, speed, member = {}) {
     this.#build = build
     this.#random = new SeededRandom(seed)
-    this.#lifecycle = this.#member(member)
+    const { count = 1 } = member
+    const network = count === 1 ? null : new build.raft.MemoryNetwork(this.clock, this.#random.fork(), PEER_DELAY)
+    const members = Array.from({ length: count }, (_, at) => ({
+      id: build.raft.asMemberId(at + 1),
+      name: `member${at || ''}`,
+      address: `member${at || ''}:2380`,
+      clientAddress: `member${at || ''}:2379`,
+    }))
+    this.#lifecycles = members.map((own) => this.#member(member, own, members, network))
     this.#link = this.newLink(speed)
   }
 
-  /** Returns a link for a client at another distance. @param {Speed} speed */
-  newLink({ roundTripMs = 1, megabits = 1000 }) {
-    return new Link(this.clock, { roundTripMs, megabits }, (connection) => this.#lifecycle.front.service.accept(connection))
+  /**
+   * Returns a link for a client at another distance. The client stays at its member, which forwards its writes, as in a clustered
+   * `openStore`.
+   * @param {Speed} speed
+   * @param {number} member  wraps around
+   */
+  newLink({ roundTripMs = 1, megabits = 1000 }, member = 0) {
+    const lifecycle = this.#lifecycles[member % this.#lifecycles.length]
+    if (lifecycle === undefined) throw new RangeError(`there is no member ${member}`)
+    return new Link(this.clock, { roundTripMs, megabits }, (connection) =>
+      lifecycle.front.service.accept(connection, { forwarding: 'always' }),
+    )
   }
 
   async start() {
-    await this.#lifecycle.start()
-    const { service, machine } = this.#lifecycle.front
-    while (!service.readiness.ready || machine.clusterVersion < machine.maxClusterVersion) await this.sleep(100)
+    await Promise.all(this.#lifecycles.map((lifecycle) => lifecycle.start()))
+    for (const { front } of this.#lifecycles)
+      while (!front.service.readiness.ready || front.machine.clusterVersion < front.machine.maxClusterVersion) await this.sleep(100)
   }
 
-  /** Returns a client that has its connection and its session. @param {{ maxInFlight?: number, dialer?: Link }} options */
-  async connect(options = {}) {
+  /**
+   * Returns a client that has its connection and its session.
+   * @param {{ maxInFlight?: number, deadlineMs?: number, dialer?: Link }} options
+   * @param {Build} build  the client's, if it differs from the members'
+   */
+  async connect(options = {}, build = this.#build) {
     const ports = { clock: this.clock, random: this.#random.fork(), crc32, dialer: this.#link }
-    const store = this.#build.client.Client.open({ endpoints: [ENDPOINT], ...ports, ...options })
+    const store = build.client.Client.open({ endpoints: [ENDPOINT], ...ports, ...options })
     await store.put('connected', '')
     return store
   }
@@ -101,11 +123,16 @@ export class VirtualStore {
     this.clock.setTimer(afterMs + forMs, () => this.#link.restore())
   }
 
-  /** @param {Member} member */
-  #member({ diskBytes, clusterVersion }) {
+  /**
+   * @param {Member} member
+   * @param {import('@balsa/raft').Member} own
+   * @param {import('@balsa/raft').Member[]} members
+   * @param {import('@balsa/raft').MemoryNetwork | null} network
+   */
+  #member({ diskBytes, clusterVersion }, own, members, network) {
     const { raft, internal, kv, service } = this.#build
     const ports = { clock: this.clock, random: this.#random.fork(), crc32 }
-    const identity = { clusterId: 7, memberId: raft.asMemberId(1) }
+    const identity = { clusterId: 7, memberId: own.id }
     const fileSystem = new raft.MemoryFileSystem({ capacityBytes: diskBytes ?? Infinity })
     fileSystem.beforeSync = () => this.sleep(this.#syncMs)
     const machine = new kv.KvStateMachine({ clock: this.clock, crc32, ...(clusterVersion && { maxClusterVersion: clusterVersion }) })
@@ -113,10 +140,14 @@ export class VirtualStore {
     return new internal.Lifecycle({
       ...ports,
       identity,
-      name: 'member',
-      members: [{ id: identity.memberId, name: 'member', address: 'member:2380', clientAddress: ENDPOINT }],
+      name: own.name,
+      members,
       kind: 'store',
-      network: null,
+      network: network && {
+        createTransport: () => network.transport(own.id),
+        aloneAfterMs: () => 0,
+        probe: async () => ({ type: 'unreachable', reason: 'no peer port' }),
+      },
       logger: { info: ignore, warn: ignore, error: ignore },
       fileSystem,
       freeBytes: diskBytes === undefined ? undefined : () => fileSystem.freeBytes,
