@@ -182,6 +182,10 @@ export class Lifecycle<Parts, Front extends MemberFront> {
 
   async #open(damage: BalsaError | undefined, waits: boolean): Promise<void> {
     const options = this.#options
+    const previous = this.#serving?.run.consensus.replica.status().state ?? 'closed'
+    invariant(previous === 'closed' || previous === 'failed', 'files are repaired and reopened only after their replica has stopped', {
+      previous,
+    })
     const signal = this.#stop
     const timeoutMs = this.#serving === null ? options.openTimeoutMs : undefined
     const once = () => this.#openOnce(waits)

@@ -90,6 +90,10 @@ async function adoptTerm(files: MemberFiles, { senderTerm, description }: StateC
   const log = await readLogAlone(files).catch(nullIfDamaged)
   // The log became corrupt during the transfer. Skip this step: the next startup detects the corruption.
   if (log === null) return
+  // The terms are equal if this step is repeated after a full disk. The member has then not voted in that term.
+  const { term, votedFor } = log.state.hardState
+  const isLater = senderTerm > term || (senderTerm === term && votedFor === null)
+  invariant(isLater, 'adopting a term neither lowers the term nor erases its vote', { senderTerm, term, votedFor })
   const spares = new SparePool(fileSystem, directory, segmentBytes)
   await spares.removeLeftovers(await fileSystem.list(directory))
   const writer = await SegmentWriter.resume(

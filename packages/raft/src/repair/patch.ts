@@ -19,6 +19,7 @@ import { segmentNameIn, segmentNumbers } from '../log/segment.js'
 import { type ScannedBatch, SegmentScanner } from '../log/segment-scanner.js'
 import { readStore } from '../log/survey.js'
 import type { Crc32 } from '../ports/checksum.js'
+import { invariant } from '../base/errors.js'
 import type { Entry } from '../base/types.js'
 import { type MemberFiles, nullIfDamaged, QUARANTINE_SUFFIX, removeQuarantined } from './files.js'
 import type { Fetch } from './messages.js'
@@ -146,11 +147,14 @@ export async function patchBatch(
 ): Promise<boolean> {
   const batch = restoreBatch(damaged, sources, crc32)
   if (batch === null) return false
+  const { offset } = damaged.place
+  const fits = offset >= SECTOR_BYTES && offset + batch.length <= damaged.bytes.length
+  invariant(fits, 'a restored batch lies inside its segment, after the header', { ...damaged.place, bytes: batch.length })
   const name = segmentNameIn(await fileSystem.list(logDirectory), damaged.place.segment)
   await removeQuarantined(fileSystem, logDirectory)
   await replaceFile(fileSystem, logDirectory, name + QUARANTINE_SUFFIX, damaged.bytes)
   const repaired = new Uint8Array(damaged.bytes)
-  repaired.set(batch, damaged.place.offset)
+  repaired.set(batch, offset)
   await replaceFile(fileSystem, logDirectory, name, repaired)
   return true
 }

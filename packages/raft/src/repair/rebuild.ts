@@ -1,4 +1,5 @@
 /** The two repairs that discard files: rebuilding the state from the local log, and starting over with an empty log. */
+import { invariant } from '../base/errors.js'
 import { DEFAULT_SEGMENT_BYTES, createLog } from '../log/durable-storage.js'
 import { type ResetPoint, writeIdentity } from '../log/identity-file.js'
 import { recoverLog } from '../log/recovery.js'
@@ -66,6 +67,13 @@ export async function rebuildState(files: MemberFiles, options: RebuildOptions):
 export async function resetLog(files: MemberFiles, point: ResetPoint, options: RebuildOptions): Promise<void> {
   const { fileSystem, directory, home, logDirectory, identity, crc32 } = files
   const { segmentBytes = DEFAULT_SEGMENT_BYTES } = options
+  const { term, leader } = point
+  invariant(term > 0 && leader !== identity.memberId, 'a log is reset only into the term of another leader', { term, leader })
+  const begun = identity.repair?.stage === 'reset' ? identity.repair : point
+  invariant(begun.term === term && begun.leader === leader, 'an interrupted reset continues at its recorded point', {
+    term,
+    begun: begun.term,
+  })
   if (identity.repair?.stage !== 'reset') for (const each of new Set([home, logDirectory])) await removeQuarantined(fileSystem, each)
   await writeIdentity(fileSystem, directory, { ...identity, repair: { ...point, stage: 'reset' } }, crc32)
   await options.quarantineState()

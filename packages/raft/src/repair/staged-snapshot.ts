@@ -1,6 +1,7 @@
 /**
  * Writes a snapshot file during a repair, and installs it in place of all others, even newer ones. Calls can be retried after DISK_FULL.
  */
+import { invariant } from '../base/errors.js'
 import { SnapshotFileWriter } from '../log/snapshot-file.js'
 import { installedName, isSnapshotName, LOCAL_NAME } from '../log/snapshot-store.js'
 import type { SnapshotDescription } from '../log/storage.js'
@@ -12,6 +13,7 @@ export class StagedSnapshot {
   readonly #path: string
   #handle: FileHandle | null = null
   #writer: SnapshotFileWriter | null = null
+  #isFinished = false
 
   constructor(files: MemberFiles) {
     this.#files = files
@@ -21,6 +23,7 @@ export class StagedSnapshot {
   /** Appends `data`, which must be at most 1 MiB so that it takes a single write. */
   async append(description: SnapshotDescription, data: Uint8Array): Promise<void> {
     const { fileSystem, crc32, identity } = this.#files
+    invariant(!this.#isFinished, 'a finished snapshot does not change')
     if (this.#handle === null && (await fileSystem.exists(this.#path))) await fileSystem.remove(this.#path)
     this.#handle ??= await fileSystem.open(this.#path, 'create')
     this.#writer ??= new SnapshotFileWriter(this.#handle, crc32, identity.clusterId, description)
@@ -28,12 +31,15 @@ export class StagedSnapshot {
   }
 
   async finish(): Promise<void> {
-    await this.#writer?.finish()
+    invariant(this.#writer !== null, 'a snapshot has a header')
+    await this.#writer.finish()
+    this.#isFinished = true
     await this.close()
   }
 
   async install(description: SnapshotDescription): Promise<void> {
     const { fileSystem, home, identity } = this.#files
+    invariant(this.#isFinished, 'only a complete, synced snapshot replaces the others', { index: description.index })
     // Reuse the name of an existing snapshot at this index, whichever extension it has, so that the rename replaces it atomically.
     const renamed = installedName(description, 'snapshot')
     const isRenamed = identity.hasSafeNames === true || (await fileSystem.exists(`${home}/${renamed}`))

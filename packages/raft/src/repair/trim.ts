@@ -7,6 +7,7 @@
  *
  * The new log is one segment, written atomically. Its segment number leaves a gap, and recovery ignores the segments before a gap.
  */
+import { invariant } from '../base/errors.js'
 import { DEFAULT_SEGMENT_BYTES } from '../log/durable-storage.js'
 import { BATCH_HEADER_BYTES, BatchKind, type BatchHeader, HeadOrigin, type LogRecord, peekRecordBytes } from '../log/record.js'
 import { configurationAt } from '../base/stored-configuration.js'
@@ -156,6 +157,10 @@ export async function trimLog(files: MemberFiles, state: DurableState | null, op
   const { fileSystem, logDirectory: directory, identity } = files
   const { segmentBytes = DEFAULT_SEGMENT_BYTES } = options
   const { index: lastIndex, term: lastTerm, timeMs, configuration } = plan.base
+  const isCovered = plan.hasSnapshot || state?.appliedIndex === lastIndex
+  invariant(isCovered, 'a snapshot or the state covers the entries that a trim drops', { lastIndex, appliedIndex: state?.appliedIndex })
+  const gap = plan.entries.findIndex(({ index }, at) => index !== lastIndex + 1 + at)
+  invariant(gap < 0, 'the entries that a trim keeps follow its base without a gap', { lastIndex, gap })
   await removeQuarantined(fileSystem, directory)
   if (!plan.hasSnapshot && state !== null) await writeReference(files, plan.base, state)
   const spares = new SparePool(fileSystem, directory, segmentBytes)

@@ -1,5 +1,5 @@
 import { type LeaderDuty, Upkeep } from '@balsa/kv'
-import { type Configuration, isDamage, type MemberId } from '@balsa/raft'
+import { type Configuration, invariant, isDamage, type MemberId } from '@balsa/raft'
 import { FAIL, LostLogError } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'
 import { errorFields } from '../ports/logger.js'
@@ -53,7 +53,11 @@ function compareHashes(settings: ServiceSettings, peers: PeerClient): Divergence
     },
     marks: () => machine.hashMarks,
     ask: (id) => peers.admin(id, { type: 'stateHashes' }, deadline(settings)),
-    isMajority: (ids, withSelf) => isDataMajority(replica.status().configuration, withSelf ? [replica.id, ...ids] : ids),
+    isMajority: (ids, withSelf) => {
+      // A majority against this member makes it discard its log and state.
+      invariant(!ids.includes(replica.id), 'a member does not count as its own peer', { ids })
+      return isDataMajority(replica.status().configuration, withSelf ? [replica.id, ...ids] : ids)
+    },
     onVerdict: ({ suspect, text }) => {
       // Report the log as lost, so that repair replaces both log and state. The hash covers commands and results, so either may be wrong.
       if (suspect === 'this') replica[FAIL](new LostLogError(text, 'peer'))

@@ -11,7 +11,7 @@ import {
   type ReplicaStatus,
   SeededRandom,
 } from '@balsa/raft'
-import { LASTING_MS, SpaceKeeper } from '@balsa/raft/internal'
+import { FAIL, LASTING_MS, SpaceKeeper } from '@balsa/raft/internal'
 import { expect, it, vi } from 'vitest'
 import { COMPACTED_EARLY, EarlyCompaction, type EarlyCompactionOptions } from './early-compaction.js'
 
@@ -46,6 +46,7 @@ async function cluster(...freeMib: number[]) {
     await space.open({ fileSystem, directory: 'data', random: new SeededRandom(1), mibBytes: MIB, freeBytes })
     const replica: EarlyCompactionOptions['replica'] = {
       id,
+      [FAIL]: (error) => expect.unreachable(error.message),
       status: () => ({ configuration, logBytes: 0 }) as ReplicaStatus,
       handlePeerCalls: (_method, handler) => {
         handlers.set(id, handler)

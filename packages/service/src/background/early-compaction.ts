@@ -8,15 +8,15 @@
  */
 import { decodeCommand, type KvStateMachine } from '@balsa/kv'
 import { addsData } from '@balsa/kv/internal'
-import { ByteReader, ByteWriter, type Clock, formatId, type MemberId, type Replica } from '@balsa/raft'
-import { type SpaceKeeper, type SpaceNeed, type SpaceUser, StorageEvent } from '@balsa/raft/internal'
+import { BalsaError, ByteReader, ByteWriter, type Clock, formatId, invariant, type MemberId, type Replica } from '@balsa/raft'
+import { FAIL, type SpaceKeeper, type SpaceNeed, type SpaceUser, StorageEvent } from '@balsa/raft/internal'
 import type { Logger } from '../ports/logger.js'
 
 export interface EarlyCompactionOptions {
   readonly clock: Clock
   readonly logger: Pick<Logger, 'warn'>
   readonly machine: Pick<KvStateMachine, 'disk' | 'query' | 'advanceAtMs' | 'history'>
-  readonly replica: Pick<Replica, 'id' | 'status' | 'callPeer' | 'handlePeerCalls'>
+  readonly replica: Pick<Replica, 'id' | 'status' | 'callPeer' | 'handlePeerCalls' | typeof FAIL>
   readonly space: SpaceKeeper
   readonly compact: (revision: number) => Promise<unknown>
 }
@@ -79,11 +79,14 @@ export class EarlyCompaction implements SpaceUser {
 
   /** `work` resolves to the pause before its next run. */
   #start(kind: 'defragment' | 'compact', work: () => Promise<number>): void {
-    const { clock } = this.#options
+    const { clock, replica } = this.#options
     if (clock.now() < this.#nextMs[kind]) return
     this.#nextMs[kind] = Infinity
     void work()
-      .catch(() => PAUSE_MS)
+      .catch((error: unknown) => {
+        if (error instanceof BalsaError && error.code === 'INVARIANT') replica[FAIL](error)
+        return PAUSE_MS
+      })
       .then((pauseMs) => (this.#nextMs[kind] = clock.now() + pauseMs))
   }
 
@@ -106,6 +109,7 @@ export class EarlyCompaction implements SpaceUser {
     const { voters, votersOutgoing, members } = replica.status().configuration
     if (![...voters, ...votersOutgoing].includes(replica.id)) return PAUSE_MS
     const target = compactedRevision + Math.ceil((revision - compactedRevision) / 2)
+    invariant(target > compactedRevision && target <= revision, 'an early compaction drops only history that exists', { target, revision })
     await compact(target)
     if (machine.history.compactedRevision < target) return PAUSE_MS
     this.#log(target, replica.id)

@@ -3,7 +3,7 @@
  * adding a log entry. The session table would discard the duplicate too, but only after every member had written it to disk.
  */
 import { bytesEqual, type WriteStamp } from '@balsa/kv'
-import { BalsaError, type Clock, NumberMap, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, invariant, NumberMap, type Timer } from '@balsa/raft'
 
 /** The minimum interval between scans for expired callers. A deadline may fire this much late. */
 const SCAN_INTERVAL_MS = 50
@@ -54,6 +54,7 @@ export class PendingWrites<Result> {
 
   #track(stamp: WriteStamp, write: PendingWrite<Result>, outcome: Promise<Result>): void {
     const writes = this.#sessions.get(stamp.session) ?? new NumberMap()
+    invariant(writes.get(stamp.sequence) === undefined, 'a pending write is joined, not replaced', { sequence: stamp.sequence })
     if (writes.size === 0) this.#sessions.set(stamp.session, writes)
     writes.set(stamp.sequence, write)
     outcome.then(

@@ -1,5 +1,5 @@
 import type { Command, CommandResult, KvStateMachine, WriteStamp } from '@balsa/kv'
-import { BalsaError, type Clock, type Proposed, type Replica, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, invariant, type Proposed, type Replica, type Timer } from '@balsa/raft'
 import type { RoutedCallOptions } from './member-store.js'
 import { PendingWrites } from './pending-writes.js'
 import { RenewalBatcher } from './renewal-batcher.js'
@@ -93,7 +93,8 @@ export class WriteAdmission {
   }
 
   #endWait(write: LargeWrite): void {
-    this.#waiting.delete(write)
+    const wasWaiting = this.#waiting.delete(write)
+    invariant(wasWaiting, 'a large write is either refused or proposed, never both')
     this.#waitingBytes -= write.command.length
     write.timer.cancel()
   }
