@@ -24,7 +24,7 @@ import { LogReplacedError } from './lost-files.js'
 import type { LifecycleOptions, MemberFront } from './options.js'
 import { claimDirectory, type LabelStep } from './ownership.js'
 import { adoptRestoredFiles } from './restored-files.js'
-import { Run } from './run.js'
+import { MemberRun } from './run.js'
 import { StorageHealth } from './storage-health.js'
 import { StorageEvent } from './storage-events.js'
 
@@ -67,7 +67,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   /** Closes the temporary listener that responds to probes on the peer port until the first transport listens there. */
   #stopAnnouncing: (() => Promise<void>) | undefined
   #onStopped: (error: BalsaError | null) => void = ignore
-  #serving: { readonly run: Run; readonly front: Front } | null = null
+  #serving: { readonly run: MemberRun; readonly front: Front } | null = null
   #closing: Promise<void> | null = null
 
   constructor(options: LifecycleOptions<Parts, Front>, health: StorageHealth = new StorageHealth(options.clock, options.logger)) {
@@ -116,7 +116,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     return this.#current.front
   }
 
-  get #current(): { readonly run: Run; readonly front: Front } {
+  get #current(): { readonly run: MemberRun; readonly front: Front } {
     invariant(this.#serving !== null, 'the member has started')
     return this.#serving
   }
@@ -202,8 +202,8 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     }
   }
 
-  async #openOnce(waits: boolean): Promise<{ readonly run: Run; readonly parts: Parts }> {
-    const run = new Run(this.#options, {
+  async #openOnce(waits: boolean): Promise<{ readonly run: MemberRun; readonly parts: Parts }> {
+    const run = new MemberRun(this.#options, {
       health: this.health,
       repair: this.#repair,
       files: this.#files,
@@ -225,7 +225,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   }
 
   /** Catches up before serving. A partial state would report keys as absent, and might not have authentication enabled yet. */
-  async #catchUp(run: Run): Promise<void> {
+  async #catchUp(run: MemberRun): Promise<void> {
     const { replica, storage } = run.consensus
     this.health.isStatePartial ||= storage.recovered.voteFloor !== undefined
     try {

@@ -62,7 +62,7 @@ const drawIncarnation = (random: Random): number => Math.floor(random.next() * 2
 
 const LOST_WRITES = 'acknowledged writes are missing: the log is an older copy, or was copied while the member ran'
 
-export class Run implements RunContext {
+export class MemberRun implements RunContext {
   readonly fileSystem: FileSystem
   readonly space: SpaceKeeper
   /** Null without `replaceLostDisk`. */

@@ -5,9 +5,9 @@ import type { CallOptions } from './calls.js'
 const POLL_MS = 50
 
 /** A pending command. */
-export interface Turn {
-  previous: Turn | null
-  next: Turn | null
+export interface PendingAttempt {
+  previous: PendingAttempt | null
+  next: PendingAttempt | null
   /** Whether the command waits for a retry, or for the command before it. */
   isHeld: boolean
   wake: (() => void) | null
@@ -19,21 +19,21 @@ export interface Turn {
  */
 export class AttemptOrder {
   readonly #clock: Clock
-  #last: Turn | null = null
+  #last: PendingAttempt | null = null
   #held = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  add(): Turn {
-    const turn: Turn = { previous: this.#last, next: null, isHeld: false, wake: null }
+  add(): PendingAttempt {
+    const turn: PendingAttempt = { previous: this.#last, next: null, isHeld: false, wake: null }
     if (this.#last !== null) this.#last.next = turn
     this.#last = turn
     return turn
   }
 
-  remove(turn: Turn): void {
+  remove(turn: PendingAttempt): void {
     const { previous, next } = turn
     this.#setHeld(turn, false)
     if (previous !== null) previous.next = next
@@ -44,7 +44,7 @@ export class AttemptOrder {
 
   /** Calls `attempt` once the previous command has been sent, or once the deadline has passed or the signal has aborted. */
   async run<Value, Options extends CallOptions>(
-    turn: Turn,
+    turn: PendingAttempt,
     options: Options,
     attempt: (options: Options) => Promise<Value>,
   ): Promise<Value> {
@@ -62,7 +62,7 @@ export class AttemptOrder {
     }
   }
 
-  async #wait<Options extends CallOptions>(turn: Turn, options: Options): Promise<Options> {
+  async #wait<Options extends CallOptions>(turn: PendingAttempt, options: Options): Promise<Options> {
     const clock = this.#clock
     const untilMs = Math.min(options.untilMs ?? Infinity, clock.now() + (options.timeoutMs ?? Infinity))
     this.#setHeld(turn, true)
@@ -79,7 +79,7 @@ export class AttemptOrder {
     return { ...options, untilMs }
   }
 
-  #setHeld(turn: Turn, isHeld: boolean): void {
+  #setHeld(turn: PendingAttempt, isHeld: boolean): void {
     this.#held += Number(isHeld) - Number(turn.isHeld)
     turn.isHeld = isHeld
   }

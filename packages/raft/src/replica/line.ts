@@ -9,7 +9,7 @@
 import { CallMap } from '../base/call-map.js'
 import { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
-import { Pace, type Turn } from './pace.js'
+import { Pace, type TimedCall } from './pace.js'
 import type { PendingCall } from './pending-call.js'
 
 /** In a line that loses calls anyway, a call needs time for this many turns, because turns vary. */
@@ -51,7 +51,7 @@ export class Line<Call extends PendingCall, Value = null> extends CallMap<Call, 
   }
 
   /** Records the end of a turn, which timed out unless `isServed`. A line whose owner records none refuses no call. */
-  turnEnded(turn: Turn, isServed: boolean): void {
+  turnEnded(turn: TimedCall, isServed: boolean): void {
     this.#pace = this.size === 0 ? null : (this.#pace ?? new Pace(this.#clock))
     this.#losesCalls = this.size > 0 && (this.#losesCalls || !isServed)
     this.#pace?.turnEnded(turn, isServed)

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../ports/clock.js'
 
-export interface Turn {
+export interface TimedCall {
   readonly begunMs: number
   /** The call's whole time limit. */
   readonly deadlineMs: number
@@ -35,7 +35,7 @@ export class Pace {
   }
 
   /** Records the end of a turn, which timed out unless `isServed`. */
-  turnEnded({ begunMs, deadlineMs }: Turn, isServed: boolean): void {
+  turnEnded({ begunMs, deadlineMs }: TimedCall, isServed: boolean): void {
     const nowMs = this.#clock.now()
     const current = this.#current
     const turnMs = isServed ? nowMs - begunMs : Math.max(2 * (nowMs - begunMs), TIMED_OUT_FRACTION * deadlineMs)

@@ -1,5 +1,5 @@
 import type { Clock } from '../ports/clock.js'
-import type { Turn } from './pace.js'
+import type { TimedCall } from './pace.js'
 
 /** The window never falls below this, so that light traffic does not notice it. */
 const MIN_WRITES = 16
@@ -8,7 +8,7 @@ const SLOW_FRACTION = 1 / 16
 /** The window then holds what the cluster completes in this fraction of that deadline. */
 const WINDOW_FRACTION = 1 / 3
 
-export interface SentWrite extends Turn {
+export interface SentWrite extends TimedCall {
   /** `WriteWindow.responses` when the write was sent. */
   readonly responsesBefore: number
 }

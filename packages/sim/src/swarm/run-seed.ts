@@ -114,7 +114,7 @@ function exclusiveWorkload({ profile, seed }: Plan): ExclusiveWorkload | null {
   return profile === 'replicated' ? new SessionWorkload() : null
 }
 
-class Run {
+class SwarmRun {
   readonly plan: Plan
   readonly world: World
   readonly invariants: Invariants
@@ -383,7 +383,7 @@ class Run {
   }
 }
 
-async function violationOf(run: Pick<Run, 'world' | 'play'>, globals: Globals | undefined): Promise<SeedReport['violation']> {
+async function violationOf(run: Pick<SwarmRun, 'world' | 'play'>, globals: Globals | undefined): Promise<SeedReport['violation']> {
   let thrown: unknown = null
   const rejection = await unhandledRejectionOf(globals ?? {}, async () => {
     const restore = globals === undefined ? null : trapGlobals(globals, (found) => run.world.fail(found))
@@ -412,7 +412,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
   const drawn = drawPlan(seed, options.profile ?? 'swarm')
   const plan = options.adjust?.(drawn) ?? drawn
   const Scripted = SCRIPTED[plan.profile]
-  const run = Scripted === undefined ? new Run(plan, options) : new Scripted(plan, options.settle ?? exactSettle(options.globals ?? {}))
+  const run =
+    Scripted === undefined ? new SwarmRun(plan, options) : new Scripted(plan, options.settle ?? exactSettle(options.globals ?? {}))
   if (options.onTrace !== undefined) run.world.trace.sink = options.onTrace
   const violation = await violationOf(run, options.globals)
   const { world } = run
@@ -426,7 +427,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
     virtualMs: world.nowMs,
     events: world.scheduler.executed,
     traceHash: world.trace.hash,
-    operations: { ...(run instanceof Run ? run.workload.history.counts : run.counts) },
+    operations: { ...(run instanceof SwarmRun ? run.workload.history.counts : run.counts) },
     coverage: world.coverage.toRecord(),
   }
 }

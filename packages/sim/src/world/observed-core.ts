@@ -20,7 +20,7 @@ import type { Life } from './sim-member.js'
 import type { Rows } from './tables.js'
 
 /** The core's fields whose changes trigger the `moved` hook. */
-type Place = {
+type CorePosition = {
   -readonly [Key in
     | 'role'
     | 'term'
@@ -33,7 +33,17 @@ type Place = {
     | 'snapshotMeta']: RaftCore[Key]
 }
 
-const placeOf = ({ role, term, leaderId, commitIndex, appliedIndex, firstIndex, lastIndex, lastTerm, snapshotMeta }: RaftCore): Place => ({
+const positionOf = ({
+  role,
+  term,
+  leaderId,
+  commitIndex,
+  appliedIndex,
+  firstIndex,
+  lastIndex,
+  lastTerm,
+  snapshotMeta,
+}: RaftCore): CorePosition => ({
   role,
   term,
   leaderId,
@@ -45,28 +55,28 @@ const placeOf = ({ role, term, leaderId, commitIndex, appliedIndex, firstIndex, 
   snapshotMeta,
 })
 
-function hasMoved(place: Place, core: RaftCore): boolean {
+function hasMoved(position: CorePosition, core: RaftCore): boolean {
   if (
-    place.role === core.role &&
-    place.term === core.term &&
-    place.leaderId === core.leaderId &&
-    place.commitIndex === core.commitIndex &&
-    place.appliedIndex === core.appliedIndex &&
-    place.firstIndex === core.firstIndex &&
-    place.lastIndex === core.lastIndex &&
-    place.lastTerm === core.lastTerm &&
-    place.snapshotMeta === core.snapshotMeta
+    position.role === core.role &&
+    position.term === core.term &&
+    position.leaderId === core.leaderId &&
+    position.commitIndex === core.commitIndex &&
+    position.appliedIndex === core.appliedIndex &&
+    position.firstIndex === core.firstIndex &&
+    position.lastIndex === core.lastIndex &&
+    position.lastTerm === core.lastTerm &&
+    position.snapshotMeta === core.snapshotMeta
   )
     return false
-  place.role = core.role
-  place.term = core.term
-  place.leaderId = core.leaderId
-  place.commitIndex = core.commitIndex
-  place.appliedIndex = core.appliedIndex
-  place.firstIndex = core.firstIndex
-  place.lastIndex = core.lastIndex
-  place.lastTerm = core.lastTerm
-  place.snapshotMeta = core.snapshotMeta
+  position.role = core.role
+  position.term = core.term
+  position.leaderId = core.leaderId
+  position.commitIndex = core.commitIndex
+  position.appliedIndex = core.appliedIndex
+  position.firstIndex = core.firstIndex
+  position.lastIndex = core.lastIndex
+  position.lastTerm = core.lastTerm
+  position.snapshotMeta = core.snapshotMeta
   return true
 }
 
@@ -75,7 +85,7 @@ export class ObservedCore implements ConsensusCore {
   readonly inner: RaftCore
   readonly #life: Life
   readonly #before: Before = { role: 'follower', term: 0, commitIndex: 0, lastIndex: 0 }
-  readonly #place: Place
+  readonly #position: CorePosition
   /** The coverage counters for the role in `#before`. */
   #rows: Rows
   #wasForwarding = false
@@ -83,7 +93,7 @@ export class ObservedCore implements ConsensusCore {
   constructor(inner: RaftCore, life: Life) {
     this.inner = inner
     this.#life = life
-    this.#place = placeOf(inner)
+    this.#position = positionOf(inner)
     this.#rows = life.member.world.tables.of(this.#before.role)
   }
 
@@ -109,7 +119,7 @@ export class ObservedCore implements ConsensusCore {
     const { observers } = world
     if (input.type === 'message') for (const notify of observers.heard) notify(life, inner, input.message, before)
     else for (const notify of observers.stepped) notify(life, inner, input)
-    if (hasMoved(this.#place, inner)) for (const notify of observers.moved) notify(life, inner, input, before)
+    if (hasMoved(this.#position, inner)) for (const notify of observers.moved) notify(life, inner, input, before)
   }
 
   #takes(input: Exclude<Input, { type: 'message' }>): void {

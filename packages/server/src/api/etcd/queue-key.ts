@@ -19,7 +19,7 @@ import type { EtcdMember } from './member.js'
 import { resultOf } from './range.js'
 
 /** A waiter's position in the queue. */
-export interface Place {
+export interface QueuePosition {
   readonly key: Uint8Array
   readonly createRevision: number
   /** The revision at which this call wrote the key. If it is above `createRevision`, an earlier call had already queued this lease. */
@@ -46,7 +46,7 @@ export async function firstOf(
 export async function takePlace(
   member: EtcdMember,
   { name, lease: wanted, value }: { readonly name: Uint8Array; readonly lease: bigint; readonly value: Uint8Array },
-): Promise<Place> {
+): Promise<QueuePosition> {
   const lease = wanted === 0n ? (await grantDrawn(member, OWN_LEASE_TTL_MS)).lease : wanted
   const key = keyFromString(`${keyToString(name)}/${lease.toString(16)}`)
   const put = { type: 'put', key, value, lease, previous: false } as const
@@ -74,7 +74,7 @@ export async function takePlace(
  * Waits until the place is at the head of the queue, and returns the store's revision at that point. Leaves the queue if the caller cancels
  * or the member stops. Rejects with "lease not found" if the place's key has been deleted.
  */
-export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: Place, caller: Caller): Promise<number> {
+export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: QueuePosition, caller: Caller): Promise<number> {
   try {
     for (;;) {
       const { before, own, revision } = await lastBefore(member, name, place)
@@ -94,7 +94,7 @@ export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: Pla
  * Removes a failed call's key from the queue, so that it does not block others. If an earlier call created the key and the key is at the
  * head of the queue, it is kept, because that call may already have acquired the lock.
  */
-async function leave(member: EtcdMember, name: Uint8Array, place: Place): Promise<void> {
+async function leave(member: EtcdMember, name: Uint8Array, place: QueuePosition): Promise<void> {
   const { key, createRevision, modRevision } = place
   // Delete the key only if no later call has rewritten it: that call may have acquired the lock while the current call was stalled.
   const isMine = isStill(key, 'modRevision', modRevision)
@@ -111,13 +111,13 @@ export const isStill = (key: Uint8Array, target: 'createRevision' | 'modRevision
   operand,
 })
 
-interface Turn {
+interface Predecessor {
   readonly before: KeyEntry | null
   readonly own: boolean
   readonly revision: number
 }
 
-async function lastBefore(member: EtcdMember, name: Uint8Array, { key, createRevision }: Place): Promise<Turn> {
+async function lastBefore(member: EtcdMember, name: Uint8Array, { key, createRevision }: QueuePosition): Promise<Predecessor> {
   const before: RangeRequest = {
     ...PLAIN_RANGE,
     ...underName(name),
@@ -165,7 +165,7 @@ async function deletionOf(member: EtcdMember, entry: KeyEntry, revision: number,
 /** Deletes the place's key if the `also` conditions hold. Returns the store's revision. */
 export async function giveUp(
   member: EtcdMember,
-  { key, createRevision }: Pick<Place, 'key' | 'createRevision'>,
+  { key, createRevision }: Pick<QueuePosition, 'key' | 'createRevision'>,
   also: readonly Compare[] = [],
 ): Promise<number> {
   const { revision } = await member.repeat(

@@ -122,7 +122,7 @@ function compareToModel({ key, rangeEnd, result: number, target, targetUnion }: 
 }
 
 /** Tracks the store's revision while a transaction's responses are built in order. */
-interface Place {
+interface RevisionCursor {
   revision: number
   /** The revision to report once an operation has changed the store. */
   readonly changed: number
@@ -134,9 +134,9 @@ export function txnResponse(outcome: TxnOutcome, txn: Txn, header: ResponseHeade
   return branchResponse(outcome, txn, header, { revision: outcome.responses.some(hasChanged) ? changed - 1 : changed, changed })
 }
 
-function branchResponse(outcome: TxnOutcome, txn: Txn, header: ResponseHeaderInit, place: Place): TxnResponseInit {
+function branchResponse(outcome: TxnOutcome, txn: Txn, header: ResponseHeaderInit, cursor: RevisionCursor): TxnResponseInit {
   const branch = outcome.succeeded ? txn.success : txn.failure
-  const responses = outcome.responses.map((response, at) => operationResponse(response, branch[at], place))
+  const responses = outcome.responses.map((response, at) => operationResponse(response, branch[at], cursor))
   return { header, succeeded: outcome.succeeded, responses }
 }
 
@@ -146,13 +146,13 @@ function hasChanged(outcome: OperationOutcome): boolean {
 }
 
 /** Builds one operation's response. Its header holds only the revision, or nothing for a nested transaction. */
-function operationResponse(outcome: OperationOutcome, operation: TxnOperation | undefined, place: Place): ResponseOpInit {
+function operationResponse(outcome: OperationOutcome, operation: TxnOperation | undefined, cursor: RevisionCursor): ResponseOpInit {
   if (outcome.type === 'txn') {
     const branches = operation?.type === 'txn' ? operation.txn : { compares: [], success: [], failure: [] }
-    return { response: { case: 'responseTxn', value: branchResponse(outcome.outcome, branches, {}, place) } }
+    return { response: { case: 'responseTxn', value: branchResponse(outcome.outcome, branches, {}, cursor) } }
   }
-  if (hasChanged(outcome)) place.revision = place.changed
-  const header = { revision: place.revision }
+  if (hasChanged(outcome)) cursor.revision = cursor.changed
+  const header = { revision: cursor.revision }
   switch (outcome.type) {
     case 'range':
       return { response: { case: 'responseRange', value: rangeResponse(header, outcome) } }
