@@ -5,6 +5,7 @@
  *
  *   --seeds N       number of seeds (default 100)
  *   --from S        first seed (default 1)
+ *   --from-commit   derives the first seed from the hash of HEAD, so that each commit tries new seeds
  *   --jobs N        worker processes (default: one per core)
  *   --profile P     one profile for all seeds; by default each seed draws its own
  *   --replay S      runs one seed and, if it fails, prints the end of its trace
@@ -25,6 +26,7 @@ import { fileURLToPath } from 'node:url'
 import { CHECKS } from '../tests/mutants/proofs.mjs'
 import { build, tool } from './processes.mjs'
 import { onCore } from './sim/on-core.mjs'
+import { headCommit, seedOfCommit } from './sim/commit-seed.mjs'
 import { DEPLOY, runProfile } from './sim/profiles.mjs'
 import { bundleSimulator } from './sim/bundle.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
@@ -56,7 +58,8 @@ const env = { ...process.env, ...MEMORY }
 
 const values = readFlags(import.meta.url, {
   seeds: { type: 'string', default: '100' },
-  from: { type: 'string', default: '1' },
+  from: { type: 'string' },
+  'from-commit': { type: 'boolean', default: false },
   profile: { type: 'string', default: 'swarm' },
   jobs: { type: 'string', default: String(availableParallelism()) },
   replay: { type: 'string' },
@@ -79,6 +82,10 @@ if (values.checks) {
   process.exit()
 }
 
+if (values['from-commit'] && values.from !== undefined) refuse('pass either --from or --from-commit')
+const commit = values['from-commit'] ? headCommit() : null
+const firstSeed = commit === null ? wholeNumber('from', values.from ?? '1') : seedOfCommit(commit)
+
 if (!values['no-build']) await build([tool('tsc'), '-b', 'packages/balsa'])
 const { Coverage, expectedMarks, PROFILES, runSeed } = await import('../packages/sim/dist/index.js')
 const { profile } = values
@@ -86,7 +93,7 @@ const profiles = [...PROFILES, DEPLOY]
 if (!profiles.includes(profile)) refuse(`no profile named ${profile}. Profiles: ${profiles.join(', ')}`)
 
 if (values.measure !== undefined) await measure(values.measure)
-else if (values.replay === undefined) await batch(wholeNumber('from', values.from), wholeNumber('seeds', values.seeds))
+else if (values.replay === undefined) await batch(firstSeed, wholeNumber('seeds', values.seeds))
 else await replay(wholeNumber('replay', values.replay))
 
 /** @param {string} what */
@@ -98,10 +105,7 @@ async function measure(what) {
     for (const load of LOADS) alone(new URL('sim/speed.mjs', import.meta.url), `printSpeed(${load}, ${wholeNumber('for', values.for)})`)
   } else if (Object.hasOwn(leadership, what)) {
     const name = leadership[/** @type {keyof typeof leadership} */ (what)]
-    alone(
-      new URL('sim/leadership.mjs', import.meta.url),
-      `${name}(${wholeNumber('seeds', values.seeds)}, ${wholeNumber('from', values.from)})`,
-    )
+    alone(new URL('sim/leadership.mjs', import.meta.url), `${name}(${wholeNumber('seeds', values.seeds)}, ${firstSeed})`)
   } else refuse(`--measure takes speed, ${Object.keys(leadership).join(', ')}, not ${what}`)
 }
 
@@ -135,6 +139,10 @@ async function replay(seed) {
 
 /** @param {number} from @param {number} count */
 async function batch(from, count) {
+  if (commit !== null) {
+    const flags = `--from ${from} --seeds ${count}${profile === 'swarm' ? '' : ` --profile ${profile}`}`
+    console.log(`seeds of commit ${commit.slice(0, 8)}; again: npm run sim -- ${flags}`)
+  }
   const startedMs = performance.now()
   const coverage = new Coverage()
   const totals = { done: 0, diskFaults: 0, store: 0, failed: 0, virtualMs: 0, events: 0, ok: 0, fail: 0, unknown: 0 }

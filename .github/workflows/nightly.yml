@@ -35,3 +35,30 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory '*'
       - run: bash .ci/run releases ${{ matrix.suite }}
+
+  seeds:
+    name: Fresh simulator seeds
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      # Each run continues after the seeds of the one before it, and above those of the gate and the soak. A failure prints its replay command.
+      - run: npm run sim -- --from "$((1000000000 + GITHUB_RUN_NUMBER * 3000))" --seeds 3000 --demand-marks
+
+  explore:
+    name: Exhaustive searches of the Raft core
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      - run: npm run explore -- --all
