@@ -481,6 +481,16 @@ it.each([
   expect(await site.visit()).toBe(outcome)
 })
 
+it("Fastify's store hides an ended session whose key was kept for a slow request", async () => {
+  const site = await siteOf({ library: 'Fastify', rolling: false, cookie: { maxAge: MINUTE_MS } })
+  await site.logIn()
+  const id = (await site.store.namespace('sessions/').range({ prefix: '' })).entries[0]?.keyText() ?? ''
+  await site.pass(55_000)
+  await site.visit(() => site.wait(7000))
+  expect(await site.leftMs()).toBeGreaterThan(0)
+  expect(await new FastifySessionStore(site.store).get(id)).toBeNull()
+})
+
 it('adds no further slack to a copy of a Fastify session', async () => {
   const site = await siteOf({ library: 'Fastify' })
   await site.logIn()
