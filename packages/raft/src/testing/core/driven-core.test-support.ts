@@ -1,8 +1,10 @@
 import { asMemberId, type Configuration, type SnapshotMeta } from '../../base/types.js'
 import { RaftCore } from '../../core/core.js'
 import type { Effects, Input } from '../../core/effects.js'
+import type { Message } from '../../core/messages.js'
 import type { CoreOptions } from '../../core/options.js'
 import { isSameSnapshot } from '../../core/snapshot-sending.js'
+import { Fence } from '../../repair/fence.js'
 import { TestDisk } from './test-disk.test-support.js'
 
 export interface DriverHooks {
@@ -24,6 +26,8 @@ export class DrivenCore {
   applied = 0
   /** The snapshot being received, and the number of bytes stored so far. */
   partial: { readonly meta: SnapshotMeta; bytes: number } | null = null
+  /** Takes the place of the core from `loseLog` until `resetLog`. */
+  fence: Fence | null = null
 
   constructor(id: number, configuration: Configuration, hooks: DriverHooks) {
     this.id = id
@@ -45,6 +49,27 @@ export class DrivenCore {
   crash(steps = 0): void {
     this.disk.crash(steps)
     this.core = null
+  }
+
+  /** Stops the core, because the log can no longer be trusted. `nonce` must differ at each loss. */
+  loseLog(nonce: number): void {
+    this.crash()
+    this.partial = null
+    this.fence = new Fence(asMemberId(this.id), nonce)
+  }
+
+  /** Passes a message to a member that has lost its log. Returns the request that the member sends next, if any. */
+  receiveInRepair(message: Message): Message | null {
+    this.fence?.receive(message)
+    return this.fence?.next(true) ?? null
+  }
+
+  /** Empties the log in the term that the fence has confirmed. The member can then start. */
+  resetLog(): void {
+    const confirmed = this.fence?.result ?? null
+    if (confirmed === null) throw new Error(`no new leader has been confirmed to member ${this.id}`)
+    this.disk.reset(confirmed.term, confirmed.leader)
+    this.fence = null
   }
 
   /** Steps the core, and leaves its effects pending. */

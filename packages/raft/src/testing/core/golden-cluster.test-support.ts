@@ -4,6 +4,7 @@ import { asIndex, asMemberId, EntryType } from '../../base/types.js'
 import type { RaftCore } from '../../core/core.js'
 import type { Effects } from '../../core/effects.js'
 import { showConfiguration, showEntries, showEvent, showMessage, showPersist } from './golden-trace.test-support.js'
+import type { MembershipChange } from '../../core/membership-change.js'
 import type { Message } from '../../core/messages.js'
 import type { CoreOptions } from '../../core/options.js'
 import { configurationOf } from './test-cluster.test-support.js'
@@ -12,6 +13,10 @@ import { DrivenCore } from './driven-core.test-support.js'
 interface GoldenMember extends DrivenCore {
   /** Whether writes wait until the script completes them. */
   diskHeld: boolean
+  /** How far this member's clock is ahead of the cluster's. */
+  aheadMs: number
+  /** The received snapshots that wait for `verify`. Null if they do not wait. */
+  unverified: SnapshotMeta[] | null
 }
 
 export interface Filter {
@@ -26,7 +31,7 @@ const matches = (filter: Filter, message: Message): boolean =>
   (filter.type === undefined || filter.type === message.type)
 
 /** The size of every snapshot. With a `snapshotChunkBytes` of 10 it is sent in three consecutive chunks. */
-const SNAPSHOT_BYTES = 25
+export const SNAPSHOT_BYTES = 25
 
 /** Cores, disks and one network queue under the control of a script. Prints a line for every event. */
 export class GoldenCluster {
@@ -35,6 +40,9 @@ export class GoldenCluster {
   #configuration: Configuration = configurationOf([])
   #options: Partial<CoreOptions> = {}
   #network: Message[] = []
+  /** Every message so far, delivered or not. */
+  readonly #sent: Message[] = []
+  #hasInstantDisks = false
   readonly #saved = new Map<string, readonly Message[]>()
   #nowMs = 0
   #refs = 0
@@ -45,9 +53,9 @@ export class GoldenCluster {
     this.lines.push(line)
   }
 
-  found(voters: readonly number[], learners: readonly number[], options: Partial<CoreOptions>): void {
+  found(voters: readonly number[], learners: readonly number[], witnesses: readonly number[], options: Partial<CoreOptions>): void {
     this.#options = options
-    this.#configuration = configurationOf(voters, learners)
+    this.#configuration = { ...configurationOf(voters, learners), witnesses: witnesses.map(asMemberId) }
     for (const id of [...voters, ...learners]) this.#add(id, this.#configuration)
     this.say(showConfiguration(this.#configuration))
   }
@@ -59,11 +67,11 @@ export class GoldenCluster {
 
   #add(id: number, configuration: Configuration): void {
     const driven = new DrivenCore(id, configuration, {
-      nowMs: () => this.#nowMs,
+      nowMs: () => this.#nowMs + member.aheadMs,
       observe: (effects) => this.#observe(id, effects),
       respond: (effects) => this.#respond(member, effects),
     })
-    const member: GoldenMember = Object.assign(driven, { diskHeld: false })
+    const member: GoldenMember = Object.assign(driven, { diskHeld: false, aheadMs: 0, unverified: null })
     this.#members.set(id, member)
     this.#start(member)
   }
@@ -86,11 +94,16 @@ export class GoldenCluster {
   #observe(id: number, effects: Effects): void {
     for (const event of effects.events) this.say(`${id} ${showEvent(event)}`)
     if (effects.persist !== null) this.say(`${id} ${showPersist(effects.persist)}`)
-    for (const message of effects.messages) this.say(showMessage(message))
-    this.#network.push(...effects.messages)
+    for (const message of effects.messages) this.#send(message)
     if (effects.restore !== null) this.say(`${id} restores its state from snapshot ${effects.restore.index}`)
     if (effects.commitIndex !== null) this.say(`${id} commits up to ${effects.commitIndex}`)
     this.#showOutcomes(id, effects)
+  }
+
+  #send(message: Message): void {
+    this.say(showMessage(message))
+    this.#network.push(message)
+    this.#sent.push(message)
   }
 
   #respond(member: GoldenMember, effects: Effects): void {
@@ -108,13 +121,15 @@ export class GoldenCluster {
     for (const chunk of effects.snapshotChunks) {
       const response = member.storeChunk(chunk)
       this.say(`${id} has ${member.partial?.bytes} of ${chunk.meta.sizeBytes} bytes of snapshot ${chunk.meta.index}`)
-      member.step(response)
+      if (response.type === 'snapshotReceived' && member.unverified !== null) member.unverified.push(response.meta)
+      else member.step(response)
     }
     const { core } = member
     if (core !== null && member.applied < core.commitIndex) {
       member.applied = core.commitIndex
       member.step({ type: 'applied', index: core.commitIndex })
     }
+    if (this.#hasInstantDisks) member.flush()
   }
 
   #showOutcomes(id: number, effects: Effects): void {
@@ -177,6 +192,10 @@ export class GoldenCluster {
     this.#member(id).step({ type: 'propose', proposals: [proposal] })
   }
 
+  change(id: number, changes: readonly MembershipChange[]): void {
+    this.#member(id).step({ type: 'change', ref: ++this.#refs, changes, force: true })
+  }
+
   read(id: number): void {
     const ref = ++this.#refs
     this.say(`${id} read #${ref} begins`)
@@ -187,8 +206,8 @@ export class GoldenCluster {
     this.#member(id).step({ type: 'transfer', ref: ++this.#refs, target: target === null ? null : asMemberId(target) })
   }
 
-  /** Takes a local snapshot at `index`, and keeps the last `keep` entries that it covers. */
-  compact(id: number, index: number, keep: number): void {
+  /** Takes a local snapshot at `index`, and keeps the last `keep` entries that it covers. Each has a new checksum by default. */
+  compact(id: number, index: number, keep: number, checksum = ++this.#snapshots): void {
     const member = this.#member(id)
     const core = this.core(id)
     const term = core.termAt(asIndex(index))
@@ -201,7 +220,7 @@ export class GoldenCluster {
       timeMs,
       configuration,
       sizeBytes: SNAPSHOT_BYTES,
-      checksum: ++this.#snapshots,
+      checksum,
     }
     member.disk.writeSnapshot(meta)
     member.step({ type: 'snapshotTaken', meta, firstIndexToKeep: asIndex(index + 1 - keep) })
@@ -216,9 +235,19 @@ export class GoldenCluster {
     for (const message of chosen) this.#receive(message)
   }
 
+  /** Delivers a copy of the `nth` matching message since the start of the script, even if it has arrived or was lost before. */
+  deliverCopy(filter: Filter, nth: number): void {
+    const message = this.#sent.filter((sent) => matches(filter, sent))[nth - 1]
+    if (message === undefined) throw new Error('no such message was sent')
+    this.#receive(message)
+  }
+
   #receive(message: Message): void {
     this.say(`(${showMessage(message)})`)
-    this.#member(message.to).step({ type: 'message', message })
+    const member = this.#member(message.to)
+    member.step({ type: 'message', message })
+    const request = member.receiveInRepair(message)
+    if (request !== null) this.#send(request)
   }
 
   drop(filter: Filter): void {
@@ -249,6 +278,22 @@ export class GoldenCluster {
     this.#member(id).diskHeld = held
   }
 
+  makeDisksInstant(): void {
+    this.#hasInstantDisks = true
+  }
+
+  holdSnapshots(id: number): void {
+    this.#member(id).unverified = []
+  }
+
+  /** Reports the oldest received snapshot as durable and verified. */
+  verify(id: number): void {
+    const member = this.#member(id)
+    const meta = member.unverified?.shift()
+    if (meta === undefined) throw new Error(`member ${id} has received no snapshot`)
+    member.step({ type: 'snapshotReceived', meta })
+  }
+
   /**
    * Delivers messages and completes writes until the cluster is idle. Only `ids` receive messages, and those that match `lost` are dropped.
    */
@@ -261,10 +306,14 @@ export class GoldenCluster {
       if (writer !== undefined) this.#member(writer).completeWrite()
       else if (message === undefined) return
       else if (lost.some((filter) => matches(filter, message))) this.say(`lost: ${showMessage(message)}`)
-      else if (this.#member(message.to).core === null) this.say(`lost, ${message.to} is down: ${showMessage(message)}`)
+      else if (this.#isDown(this.#member(message.to))) this.say(`lost, ${message.to} is down: ${showMessage(message)}`)
       else this.#receive(message)
     }
     throw new Error('the cluster does not settle')
+  }
+
+  #isDown({ core, fence }: GoldenMember): boolean {
+    return core === null && fence === null
   }
 
   #canWrite({ core, disk, diskHeld }: GoldenMember): boolean {
@@ -278,6 +327,20 @@ export class GoldenCluster {
     }
   }
 
+  /** Advances one member's clock. Its timers fire at its next tick. */
+  advanceClock(id: number, ms: number): void {
+    this.#member(id).aheadMs += ms
+  }
+
+  loseLog(id: number): void {
+    this.#member(id).loseLog(++this.#refs)
+  }
+
+  rejoin(id: number): void {
+    this.#member(id).resetLog()
+    this.restart(id)
+  }
+
   crash(id: number, steps: number): void {
     const member = this.#member(id)
     member.crash(steps)
@@ -286,6 +349,7 @@ export class GoldenCluster {
 
   restart(id: number): void {
     const member = this.#member(id)
+    member.unverified &&= []
     this.#start(member)
     const { term, votedFor } = member.disk.hardState
     this.say(`${id} starts in term ${term}, vote ${votedFor ?? '-'}, log ${this.core(id).firstIndex}..${this.core(id).lastIndex}`)

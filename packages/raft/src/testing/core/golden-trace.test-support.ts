@@ -16,6 +16,7 @@ export function showEntry(entry: Entry): string {
   const place = `${entry.index}/${entry.term}`
   if (entry.type === EntryType.noop) return `${place} noop`
   if (entry.type === EntryType.configuration) return `${place} (${showConfiguration(decodeConfiguration(entry.payload))})`
+  if (entry.type === EntryType.stripped) return `${place} stripped`
   return `${place} ${new TextDecoder().decode(entry.payload)}`
 }
 

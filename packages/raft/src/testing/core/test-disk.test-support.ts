@@ -1,4 +1,4 @@
-import type { Configuration, Entry, HardState, LogIndex, SnapshotMeta, Term } from '../../base/types.js'
+import type { Configuration, Entry, HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../../base/types.js'
 import { asIndex, asTerm, EntryType, foundingConfiguration, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
 import { decodeConfiguration } from '../../base/configuration-codec.js'
 import type { PersistEffect, RecoveredState } from '../../core/effects.js'
@@ -85,6 +85,8 @@ export class TestDisk {
   /** The log including pending writes, as a read returns it. */
   view = new StoredLog()
   pending: PersistEffect[] = []
+  /** The term in which the log was reset, if it was. */
+  voteFloor: Term | null = null
 
   constructor(base: Configuration) {
     this.base = base
@@ -122,6 +124,15 @@ export class TestDisk {
     this.pending = []
     this.#discardDisagreeingLog()
     this.view = this.log.clone()
+  }
+
+  /** Replaces everything by an empty log, as `resetLog` in repair/rebuild.ts does. */
+  reset(term: Term, leader: MemberId): void {
+    this.hardState = { term, votedFor: leader }
+    this.voteFloor = term
+    this.snapshot = null
+    this.log = new StoredLog()
+    this.crash()
   }
 
   get pendingSteps(): number {
@@ -181,6 +192,7 @@ export class TestDisk {
       timeMs: Math.max(this.snapshot?.timeMs ?? 0, ...log.entries.map((entry) => entry.timeMs)),
       strippedFrom: log.entries.find(({ type }) => type === EntryType.stripped)?.index ?? null,
       tail: log.entries.slice(),
+      ...(this.voteFloor === null ? {} : { voteFloor: this.voteFloor }),
     }
   }
 }
