@@ -27,6 +27,13 @@ export const durability = [
     swarm: ['default', 'disk'],
   },
   {
+    key: 'F2b',
+    title: 'followers acknowledge a snapshot that is not yet installed on disk',
+    patches: [['raft/core/snapshot-receiving', 'state.sendAfterPersist({', 'state.send({']],
+    swarm: [],
+    tests: ['packages/raft/src/core/golden.test.ts'],
+  },
+  {
     key: 'F3',
     title: 'a failed sync is tried once more',
     patches: [

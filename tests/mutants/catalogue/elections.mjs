@@ -32,6 +32,13 @@ export const elections = [
     swarm: ['churn', 'deposed', 'elections', 'default'],
   },
   {
+    key: 'A1c',
+    title: 'a member grants a second vote in one term',
+    patches: [['raft/core/election', ' && (state.votedFor === null || state.votedFor === message.from)', '']],
+    swarm: [],
+    tests: ['packages/raft/src/core/paper-elections.test.ts'],
+  },
+  {
     key: 'A2',
     title: 'a vote is sent before it is on disk',
     patches: [

@@ -120,6 +120,20 @@ export const membership = [
     tests: ['packages/raft/src/core/paper-witness.test.ts'],
   },
   {
+    key: 'D10c',
+    title: 'a witness campaigns',
+    patches: [['raft/core/state', 'if (this.isWitness)\n            return false;', '']],
+    swarm: [],
+    tests: ['packages/raft/src/core/paper-witness.test.ts'],
+  },
+  {
+    key: 'D10d',
+    title: 'a witness gets entries that no member with data has synced',
+    patches: [['raft/core/witness', 'Math.min(held, Math.max(spread, state.commitIndex), log.lastIndex)', 'log.lastIndex']],
+    swarm: [],
+    tests: ['packages/raft/src/core/paper-witness.test.ts'],
+  },
+  {
     key: 'D11',
     title: 'a leader that is being removed counts itself',
     patches: [
