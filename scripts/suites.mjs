@@ -62,6 +62,7 @@ export const quickSuites = [
 export const fullSuites = [
   BUILD,
   { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '20'), VIRTUAL) },
+  { name: 'explore', overlaps: true, run: program(script('explore', '--no-build'), VIRTUAL) },
   { name: 'lab-slow', overlaps: true, run: program(lab('--filter', SLOW_SCENARIOS.join(), '--skip', SOAK_SCENARIOS.join()), VIRTUAL) },
   { name: 'unit-virtual', overlaps: true, run: slowUnitTests(SLOW_TESTS.filter(hasVirtualTime), VIRTUAL.deadlineMs) },
   { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 25 * minutes }) },
@@ -108,6 +109,7 @@ export const soakSuites = [
   ...['24', 'newest'].map((release) => resumable(`node-${release}`, () => processTestsOn(release))),
   resumable('fresh-seeds', freshSeeds),
   resumable('fresh-lab', ({ seed }) => program(lab('--seed', seed, '--repeat', '10'), SOAK)),
+  resumable('all-searches', () => program(['npm', 'run', 'explore', '--', '--no-build', '--all'], SOAK)),
   resumable('all-mutants', () => program(script('mutants', '--no-build', '--no-table'), SOAK)),
   ...Object.keys(COMPAT_SUITES).map((name) => resumable(`compat-${name}`, () => program(script('compat', name), SOAK))),
 ]

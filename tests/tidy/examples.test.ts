@@ -12,6 +12,7 @@ const NOT_RUN: readonly (readonly [place: string, language: string, reason: stri
   ['README.md', 'sh', SUITE_COMMANDS],
   ['CONTRIBUTING.md', 'sh', SUITE_COMMANDS],
   ['docs/lab.md', 'sh', SUITE_COMMANDS],
+  ['docs/search.md', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md#mutants', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md', 'sh', SUITE_COMMANDS],
   ['docs/deployment.md#systemd', 'sh', 'needs systemd'],

@@ -1,0 +1,92 @@
+// @ts-check
+/**
+ * npm run explore: visits every state that the Raft core can reach within a scenario's bounds, and checks Raft's safety properties in each.
+ * It then plants the scenario's mutants, each of which must cause a violation. See docs/search.md.
+ *
+ *   --all            the large scenarios too (default: the small ones, which are part of test:full)
+ *   --only A,B       these scenarios
+ *   --mutant KEY     searches the core with this mutant, and prints the trace of its violation
+ *   --states N       gives up after N states of one search (default 10000000)
+ *   --table          prints the scenarios and their numbers of states as Markdown, and plants no mutants
+ *   --no-build       uses the last build
+ *   --help           prints this text
+ *
+ * The exit code is 1 if a property is violated, a search does not finish, or a mutant survives.
+ */
+import { loadSearch } from '../tests/explore/bundle.mjs'
+import { mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
+import { run, seconds } from './processes.mjs'
+import { readFlags, refuse, wholeNumber } from './usage.mjs'
+
+/** @typedef {import('../tests/explore/scenarios.js').Scenario} Scenario */
+
+const flags = readFlags(import.meta.url, {
+  all: { type: 'boolean' },
+  only: { type: 'string' },
+  mutant: { type: 'string' },
+  states: { type: 'string', default: '10000000' },
+  table: { type: 'boolean' },
+  'no-build': { type: 'boolean' },
+})
+const maxStates = wholeNumber('states', flags.states, 1)
+if (!flags['no-build'] && (await run([process.execPath, 'scripts/build.mjs'], { show: true })).exitCode !== 0) process.exit(1)
+
+const { SCENARIOS, describeBounds, search } = await loadSearch(flags.mutant === undefined ? undefined : patchesOf(flags.mutant))
+let passed = 0
+let failed = 0
+
+if (flags.table) console.log('| Scenario | Start | Bounds | States | Mutants |\n|---|---|---|--:|---|')
+for (const scenario of chosenScenarios()) {
+  explore(scenario)
+  if (!flags.table && flags.mutant === undefined) for (const key of scenario.mutants) await plant(scenario, key)
+}
+if (!flags.table) console.log(`${passed} passed, ${failed} failed`)
+process.exitCode = failed === 0 ? 0 : 1
+
+/** @param {string} key */
+function patchesOf(key) {
+  try {
+    return patchedFiles(mutantOf(key))
+  } catch (error) {
+    return refuse(error instanceof Error ? error.message : String(error))
+  }
+}
+
+function chosenScenarios() {
+  if (flags.only === undefined) return SCENARIOS.filter(({ isLarge }) => flags.all || !isLarge)
+  const names = SCENARIOS.map(({ name }) => name).join(', ')
+  return flags.only
+    .split(',')
+    .map((wanted) => SCENARIOS.find(({ name }) => name === wanted) ?? refuse(`There is no scenario ${wanted}. The scenarios: ${names}.`))
+}
+
+/** @param {boolean} isGood @param {string} text */
+function report(isGood, text) {
+  if (isGood) passed++
+  else failed++
+  console.log(`${isGood ? 'ok  ' : 'FAIL'}  ${text}`)
+}
+
+/** @param {Scenario} scenario */
+function explore({ name, start, bounds, mutants }) {
+  const startMs = performance.now()
+  const result = search(bounds, maxStates)
+  const states = result.states.toLocaleString('en-US')
+  if (result.outcome === 'violated') {
+    report(false, `${name}: violates ${result.reason}\n\n${result.script}`)
+  } else if (result.outcome === 'unfinished') {
+    report(false, `${name}: not finished after ${states} states. Shrink its bounds, or raise --states.`)
+  } else if (flags.table) {
+    console.log(`| \`${name}\` | ${start} | ${describeBounds(bounds)} | ${states} | ${mutants.join(', ')} |`)
+  } else {
+    report(true, `${name}: holds in all ${states} states (${seconds(performance.now() - startMs)})`)
+  }
+}
+
+/** @param {Scenario} scenario @param {string} key */
+async function plant({ name, bounds }, key) {
+  const result = (await loadSearch(patchesOf(key))).search(bounds, maxStates)
+  const mutant = `mutant ${key} (${mutantOf(key).title})`
+  if (result.outcome === 'violated') report(true, `${name}: ${mutant} violates ${result.property}`)
+  else report(false, `${name}: ${mutant} is not caught in ${result.states} states`)
+}

@@ -1,0 +1,42 @@
+/** A breadth-first search of every state within a scenario's bounds. The first violation that it finds therefore has a short trace. */
+import type { Bounds } from './bounds.js'
+import { type Property, Violation } from './checks.js'
+import { Cluster } from './cluster.js'
+import type { Move } from './member-states.js'
+import { traceOf } from './trace.js'
+import { type Found, Visited } from './visited.js'
+
+export type Result =
+  /** `unfinished`: the search has used up its budget of states. That says nothing about the states that it has not reached. */
+  | { readonly outcome: 'holds' | 'unfinished'; readonly states: number }
+  | { readonly outcome: 'violated'; readonly states: number; readonly property: Property; readonly reason: string; readonly script: string }
+
+export function search(bounds: Bounds, maxStates: number): Result {
+  const cluster = new Cluster(bounds, true)
+  const visited = new Visited()
+  let state: Found | null = null
+  let move: Move | null = null
+  try {
+    visited.add(cluster.start(), null, null)
+    // The list grows during the loop.
+    for (state of visited.states) {
+      if (visited.states.length > maxStates) return { outcome: 'unfinished', states: visited.states.length }
+      if (state.isCovered) continue
+      for (move of cluster.movesOf(state)) {
+        const transition = cluster.transitionOf(state, move)
+        if (!transition.isIdle && !transition.next.isBeyondBounds) visited.add(cluster.advance(state, move, transition), state, move)
+      }
+    }
+    return { outcome: 'holds', states: visited.states.length }
+  } catch (error) {
+    if (!(error instanceof Violation)) throw error
+    const { violation, script } = traceOf(bounds, cluster, pathTo(state, move), error.property)
+    return { outcome: 'violated', states: visited.states.length, property: violation.property, reason: violation.message, script }
+  }
+}
+
+function pathTo(last: Found | null, lastMove: Move | null): Move[] {
+  const path = [lastMove]
+  for (let state = last; state !== null; state = state.parent) path.unshift(state.move)
+  return path.filter((move) => move !== null)
+}
