@@ -5,6 +5,7 @@ import { run, tool } from './processes.mjs'
 import { configuration, sources } from './sources.mjs'
 
 const commands = [
+  [process.execPath, 'scripts/layers.mjs'],
   [tool('oxlint'), '--type-aware', '--fix', '--quiet', ...sources],
   [tool('biome'), 'format', '--write', ...sources, ...configuration],
   [process.execPath, 'scripts/docs-errors.mjs'],

@@ -1,9 +1,10 @@
 /** The project's own rules in .oxlintrc.json fire on bad samples, and only where they apply. */
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { LINT_FILE, lintRules, PACKAGES } from '../../scripts/layers.mjs'
 import { repositoryRoot } from './source.js'
 
 const calls = (count: number): string => 'void 0\n'.repeat(count)
@@ -12,7 +13,9 @@ const calls = (count: number): string => 'void 0\n'.repeat(count)
 const SAMPLES: readonly (readonly [string, string, string | null])[] = [
   ['balsa/src/cli/*.ts', "import type { B } from './sample1.js'\nexport type A = B[]", 'no-cycle'],
   ['balsa/src/cli/*.ts', "import type { A } from './sample0.js'\nexport type B = A[]", 'no-cycle'],
-  ['raft/src/*.ts', 'Date.now()', 'no-restricted-globals'],
+  ...PACKAGES.map(
+    ({ name, isDeterministic }) => [`${name}/src/*.ts`, 'Date.now()', isDeterministic ? 'no-restricted-globals' : null] as const,
+  ),
   ['kv/src/*.ts', 'globalThis.setTimeout(String, 1)', 'no-restricted-globals'],
   ['sim/src/*.ts', 'Math.random()', 'no-restricted-properties'],
   ['client/src/*.ts', "'a'.localeCompare('b')", 'no-restricted-properties'],
@@ -30,13 +33,19 @@ const SAMPLES: readonly (readonly [string, string, string | null])[] = [
   ['raft/src/repair/*.ts', "export type { A } from '../replica/a.js'", null],
   ['kv/src/model/*.ts', "import type { A } from '../mvcc/a.js'\nexport type B = A[]", 'no-restricted-imports'],
   ['kv/src/api/calls/*.ts', "export type { A } from '../../conformance/a.js'", 'no-restricted-imports'],
+  ['kv/src/api/*.ts', "import type { A } from '../libraries/a.js'\nexport type B = A[]", null],
+  ['kv/src/api/*.ts', "export { a } from '../libraries/a.js'", 'no-restricted-imports'],
   ['kv/src/mvcc/*.ts', "export type { A } from '../model/a.js'", null],
 ]
+
+it(`${LINT_FILE} matches the table of layers, as \`npm run fix\` writes it`, () => {
+  expect(readFileSync(join(repositoryRoot, LINT_FILE), 'utf8')).toBe(lintRules())
+})
 
 it('each lint rule reports its sample', () => {
   const root = mkdtempSync(join(tmpdir(), 'balsa-lint-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
-  cpSync(join(repositoryRoot, '.oxlintrc.json'), join(root, '.oxlintrc.json'))
+  for (const name of ['.oxlintrc.json', LINT_FILE]) cpSync(join(repositoryRoot, name), join(root, name))
   const expected = SAMPLES.flatMap(([pattern, text, rule], at) => {
     const path = `packages/${pattern.replace('*', `sample${at}`)}`
     mkdirSync(dirname(join(root, path)), { recursive: true })

@@ -1,22 +1,9 @@
 /** Checks that a package depends only on lower layers. knip and the compiler then refuse any import that the package has not declared. */
 import { posix } from 'node:path'
+import { PACKAGES } from '../../scripts/layers.mjs'
 import type { Finding } from './source.js'
 
-/** The layers of ARCHITECTURE.md. */
-export const LAYERS: ReadonlyMap<string, number> = new Map([
-  ['raft', 0],
-  ['kv', 1],
-  ['proto', 1],
-  ['engine', 2],
-  ['client', 3],
-  ['host', 3],
-  ['service', 4],
-  ['server', 5],
-  ['sim', 5],
-  ['console', 6],
-  ['playground', 6],
-  ['balsa', 7],
-])
+export const LAYERS: ReadonlyMap<string, number> = new Map(PACKAGES.map(({ name, layer }) => [name, layer]))
 
 export interface Manifest {
   readonly name: string
