@@ -20,8 +20,8 @@ import { DEFAULT_GRPC_LIMITS } from './limits.js'
 import { readRequest } from './request-info.js'
 
 /**
- * Serves the same methods on node:http2, about ten times slower. Tests and benchmarks use it as an independent reference for Balsa's
- * HTTP/2. The HTTP/2 limits are Node's, except for the number of streams and the header list size.
+ * Serves the same methods on node:http2. Tests and benchmarks use it as an independent reference for Balsa's own HTTP/2 server.
+ * The HTTP/2 limits are Node's, except for the number of streams and the header list size.
  */
 export function createNodeGrpcServer(options: GrpcServerOptions): GrpcServer {
   const limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits }
