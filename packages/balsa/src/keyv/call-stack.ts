@@ -2,7 +2,7 @@
  * Inspects the call stack, because Keyv does not tell a shared adapter which instance is calling. Keyv 6 can wrap the adapter in a bridge
  * class that adds the namespace to each key. Such a key looks like a plain key, so the adapter looks for the bridge among its callers.
  *
- * A `set` of `users::ann` from the bridge means the key `ann` in the namespace `users`. From any other caller, it means the key `users::ann`.
+ * A `set` of `users::ann` from the bridge means the key `ann` in the namespace `users`. From other callers, it is the whole key.
  */
 
 /** The number of stack frames to capture: enough for the adapter's own frames, a subclass and a tracing wrapper. */
