@@ -12,7 +12,7 @@ export interface AppInstanceOptions {
   readonly number: number
   /** The instance's wall time at virtual time 0. */
   readonly wallStartMs: number
-  readonly jobs: JobPorts
+  readonly jobs?: JobPorts
 }
 
 /** An application process with a client of the store. Unlike other simulated clients, it can be frozen and killed. */
@@ -47,7 +47,7 @@ export class AppInstance implements EventOwner {
       },
     }
     const endpoints = random.shuffle(world.members.map(({ id }) => `m${id}:client`))
-    this.store = Client.open({ endpoints, dialer, clock: this.#clock, random, crc32, jobs, deadlineMs: 3000 })
+    this.store = Client.open({ endpoints, dialer, clock: this.#clock, random, crc32, ...(jobs && { jobs }), deadlineMs: 3000 })
   }
 
   /** Whether the instance is running, and has fired the timers that became due while it was frozen. */

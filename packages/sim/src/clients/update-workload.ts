@@ -38,17 +38,22 @@ export class UpdateWorkload {
     this.#random = random
   }
 
-  async burst(client: Client, deadlineMs: number): Promise<void> {
-    const updates = Array.from({ length: 2 + this.#random.int(4) }, () => this.#update(client, deadlineMs))
+  /** `onAttempt` is called each time that the function of the burst's first update runs, with the number of that run. */
+  async burst(client: Client, deadlineMs: number, onAttempt?: (attempt: number) => void): Promise<void> {
+    const updates = Array.from({ length: 2 + this.#random.int(4) }, (_, at) =>
+      this.#update(client, deadlineMs, at === 0 ? onAttempt : undefined),
+    )
     const failure = (await Promise.allSettled(updates)).find((outcome) => outcome.status === 'rejected')
     if (failure !== undefined) throw failure.reason
     this.#observe(await client.get(KEY, { deadlineMs }))
   }
 
-  async #update(client: Client, deadlineMs: number): Promise<void> {
+  async #update(client: Client, deadlineMs: number, onAttempt?: (attempt: number) => void): Promise<void> {
     const token = ++this.#lastToken
     const options = this.#random.bool(0.1) ? { deadlineMs, ttlMs: TTL_MS } : { deadlineMs }
+    let attempts = 0
     const next = (entry: KeyValue | null): string => {
+      onAttempt?.(++attempts)
       const before = entry?.json<Link>()
       return JSON.stringify({ count: (before?.count ?? 0) + 1, token, replaced: before?.token ?? null } satisfies Link)
     }

@@ -7,6 +7,7 @@ const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'space', 
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
   const { profile, seed } = drawn
   if (profile === 'jobs') return withJobs(drawn)
+  if (profile === 'updates') return withUpdates(withJobs(drawn))
   if (!FOCUSED.includes(profile) || drawn.service === undefined) return drawn
   const { storeThinkMs: _store, ...usual } = drawn
   const plan: Plan = {
@@ -111,4 +112,9 @@ function withJobs({ storeThinkMs: _store, ...plan }: Plan): Plan {
     workload: { ...plan.workload, clients: 1, parallel: 1, thinkMs: 500 },
     ...(plan.service === undefined ? {} : { service: { ...plan.service, access: false } }),
   }
+}
+
+/** Reservations need the current cluster version. */
+function withUpdates(plan: Plan): Plan {
+  return { ...plan, chaosMs: 6000, ...(plan.service === undefined ? {} : { service: { ...plan.service, upgrade: false } }) }
 }

@@ -110,6 +110,8 @@ const STATES: readonly string[] = [
   'lock lost',
   'counter incremented',
   'busy key updated',
+  'holder of a reservation killed',
+  'holder of a reservation frozen',
   'writes applied in order',
   'refused by the machine OUT_OF_ORDER',
   'read before a common deadline',

@@ -38,6 +38,7 @@ export const PROFILES = [
   'space',
   'rewind',
   'jobs',
+  'updates',
   'sites',
   'calm',
   'drills',
@@ -194,6 +195,7 @@ const ALWAYS: Readonly<Partial<Record<Profile, readonly FaultName[]>>> = {
   lone: ['crash', 'slowDisk', 'takeSnapshot'],
   store: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
   jobs: ['partition', 'crash', 'pause', 'transfer', 'clientCut'],
+  updates: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
   upgrade: ['partition', 'transfer', 'takeSnapshot'],
 }
 
@@ -239,8 +241,10 @@ const BY_REMAINDER: Readonly<Record<number, Profile>> = {
   19: 'sites',
 }
 
+const BY_REMAINDER_OF_40: Readonly<Record<number, Profile>> = { 25: 'updates', 33: 'addresses' }
+
 export function drawPlan(seed: number, wanted: Profile): Plan {
-  const reserved = seed % 40 === 33 ? 'addresses' : BY_REMAINDER[seed % 20]
+  const reserved = BY_REMAINDER_OF_40[seed % 40] ?? BY_REMAINDER[seed % 20]
   // These two profiles take no seed that enables authentication, or too few of those would remain.
   const unreserved = reserved === 'replacement' || reserved === 'cache' ? drawWith(seed, wanted, undefined) : null
   return unreserved?.service?.access === true ? unreserved : drawWith(seed, wanted, reserved)

@@ -1,5 +1,6 @@
 import type { KvStateMachineOptions } from '@balsa/kv'
 import { messageOf, SeededRandom } from '@balsa/raft'
+import { CompetingUpdates } from '../clients/competing-updates.js'
 import { StoreWorkload } from '../clients/store-workload.js'
 import { Workload } from '../clients/workload.js'
 import { AccessWorkload } from '../clients/access-workload.js'
@@ -258,6 +259,10 @@ class SwarmRun {
       }
     }
     if (plan.profile === 'jobs') activities.push(new JobWorkload(world, this.streams, plan.seed))
+    if (plan.profile === 'updates') {
+      const clients = [101, 102, 103].map((number) => workload.openClient(number, Infinity))
+      activities.push(new CompetingUpdates(world, members, this.streams, clients))
+    }
     if (drawSurroundings(plan).hasWrongClocks) activities.push(new LongTtlKeys(world, workload.openClient(141, Infinity)))
     return activities
   }

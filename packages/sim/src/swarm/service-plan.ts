@@ -22,7 +22,7 @@ export interface ServicePlan {
 /** Profiles that tune their own workload to reach one kind of situation. */
 const TUNED: readonly Profile[] = ['churn', 'deposed', 'leases', 'lone', 'late', 'repair']
 /** The profiles without membership changes, because their clients live for the whole run and know only the initial members. */
-const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade', 'jobs']
+const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade', 'jobs', 'updates']
 /** The approximate limit on register calls per run. More calls would mostly repeat the fault-free path. */
 const MAX_CALLS = 600
 
