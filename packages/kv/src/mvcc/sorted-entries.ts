@@ -13,15 +13,15 @@ const SLACK_BYTES = 32 * 1024 * 1024
 /** The approximate memory overhead of an entry, besides its key and value. */
 export const HELD_ENTRY_BYTES = 160
 
-interface Run {
+interface SortedRun {
   entries: KeyEntry[]
   bytes: number
 }
 
 interface Merge {
-  readonly a: Run
-  readonly b: Run
-  readonly into: Run
+  readonly a: SortedRun
+  readonly b: SortedRun
+  readonly into: SortedRun
   atA: number
   atB: number
 }
@@ -35,8 +35,8 @@ const bytesOf = ({ key, value }: KeyEntry): number => key.length + value.length 
 export class SortedEntries {
   readonly #compare: (a: KeyEntry, b: KeyEntry) => number
   readonly #limit: number
-  #newest: Run = { entries: [], bytes: 0 }
-  #runs: Run[] = []
+  #newest: SortedRun = { entries: [], bytes: 0 }
+  #runs: SortedRun[] = []
   #merge: Merge | null = null
   #kept = 0
   #isFull = false
@@ -118,7 +118,7 @@ export class SortedEntries {
     this.#add(run)
   }
 
-  #add(run: Run): void {
+  #add(run: SortedRun): void {
     this.#runs.push(run)
     const last = run.entries.at(-1)
     if (last === undefined || run.entries.length < this.#limit) return
@@ -127,7 +127,7 @@ export class SortedEntries {
 
   #beginMerge(): Merge | null {
     if (this.#runs.length < 2) return null
-    const [a, b] = this.#runs.splice(0, 2) as [Run, Run]
+    const [a, b] = this.#runs.splice(0, 2) as [SortedRun, SortedRun]
     return { a, b, into: { entries: [], bytes: 0 }, atA: 0, atB: 0 }
   }
 

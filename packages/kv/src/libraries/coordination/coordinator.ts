@@ -4,7 +4,7 @@ import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../..
 import { forLibrary } from '../../api/calls/watch-limit.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, TRANSIENT } from './kept-lease.js'
-import { firstContender, isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQueue } from './queue.js'
+import { firstContender, isContender, PAGE_KEYS, type QueueEntry, queuePrefix, untilDeleted, waitInQueue } from './queue.js'
 import type { CampaignOptions, Coordination, Election, Held, Lead, Leadership, LeadOptions, Lease, LockOptions } from './types.js'
 import { Waiting } from '../../api/calls/waiting.js'
 
@@ -135,7 +135,7 @@ class HeldPlace implements Leadership {
   /** What `isHeld` last returned. */
   #wasHeld = true
 
-  constructor(environment: CoordinationEnvironment, { key, createRevision, lease }: Place) {
+  constructor(environment: CoordinationEnvironment, { key, createRevision, lease }: QueueEntry) {
     this.#environment = environment
     this.#lease = lease
     this.key = key

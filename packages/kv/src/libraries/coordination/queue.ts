@@ -15,7 +15,7 @@ import { MIN_LEASE_TTL_MS } from '../../model/limits.js'
 import { isUnavailable } from '../../api/calls/commands.js'
 import { acquireResult } from '../../api/calls/results.js'
 
-export interface Place {
+export interface QueueEntry {
   readonly lease: KeptLease
   readonly key: Uint8Array
   readonly createRevision: number
@@ -62,7 +62,7 @@ export function queuePrefix(name: BytesLike): Uint8Array {
 }
 
 /** Waits until this contender is first. If it loses its lease, it joins the end of the queue again. */
-export async function waitInQueue(environment: CoordinationEnvironment, prefix: Uint8Array, options: QueueOptions): Promise<Place> {
+export async function waitInQueue(environment: CoordinationEnvironment, prefix: Uint8Array, options: QueueOptions): Promise<QueueEntry> {
   const { clock, random } = environment
   const { ttlMs = DEFAULT_TTL_MS, value = '', waitMs = Number.POSITIVE_INFINITY } = options
   const waiting = new Waiting(clock, 'waiting for the cluster', options)
@@ -90,9 +90,9 @@ async function tryOnce(
   prefix: Uint8Array,
   { ttlMs, value, waitMs }: { readonly ttlMs: number; readonly value: BytesLike; readonly waitMs: number },
   waiting: Waiting,
-): Promise<Place | null> {
+): Promise<QueueEntry | null> {
   let lease: KeptLease | null = null
-  let place: Place | null = null
+  let place: QueueEntry | null = null
   try {
     const call = waiting.callOptions
     const entered = await enterWithOneCommand(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
@@ -134,7 +134,7 @@ const hasWaitedInVain = (waiting: Waiting, waitMs: number): boolean => waitMs > 
  * Leaves the queue, unless this contender has become first. Returns true if it has. In a long queue the oldest waiter's time ends before it
  * hears of its turn, and then the next one's. If each simply left, nobody would ever get the lock.
  */
-async function staysAsFirst({ store }: CoordinationEnvironment, prefix: Uint8Array, { key, createRevision }: Place): Promise<boolean> {
+async function staysAsFirst({ store }: CoordinationEnvironment, prefix: Uint8Array, { key, createRevision }: QueueEntry): Promise<boolean> {
   const transaction: Transaction = {
     compare: [
       { key, createRevision },
@@ -177,7 +177,7 @@ async function enterWithOneCommand(
 async function untilFirst(
   environment: CoordinationEnvironment,
   prefix: Uint8Array,
-  place: Place,
+  place: QueueEntry,
   outer: Waiting,
   waitMs: number,
 ): Promise<void> {
@@ -212,7 +212,7 @@ async function untilAnswered<Answer>(call: () => Promise<Answer>): Promise<Answe
 async function findPredecessor(
   environment: CoordinationEnvironment,
   prefix: Uint8Array,
-  { createRevision }: Place,
+  { createRevision }: QueueEntry,
   signal: AbortSignal,
 ): Promise<{ readonly before: KeyValue | null; readonly revision: number }> {
   const newestFirst = { sortBy: 'createRevision', order: 'descending', keysOnly: true, limit: PAGE_KEYS, signal } as const

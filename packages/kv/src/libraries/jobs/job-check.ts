@@ -1,7 +1,7 @@
 import { BalsaError, type Timer } from '@balsa/raft'
 import type { Operation } from '../../api/store-types.js'
 import { entriesIn } from './layout.js'
-import type { Run, RunContext } from './run.js'
+import type { JobRun, RunContext } from './run.js'
 
 const CHECK_MS = 5000
 
@@ -11,11 +11,11 @@ const CHECK_MS = 5000
  */
 export class JobCheck {
   readonly #context: RunContext
-  readonly #runs: ReadonlySet<Run>
+  readonly #runs: ReadonlySet<JobRun>
   /** Set until the check that it starts has ended. */
   #timer: Timer | null = null
 
-  constructor(context: RunContext, runs: ReadonlySet<Run>) {
+  constructor(context: RunContext, runs: ReadonlySet<JobRun>) {
     this.#context = context
     this.#runs = runs
     context.halted.addEventListener('abort', () => this.#timer?.cancel())
@@ -38,7 +38,7 @@ export class JobCheck {
     await Promise.allSettled([...this.#runs].map((run) => this.#check(run)))
   }
 
-  async #check(run: Run): Promise<void> {
+  async #check(run: JobRun): Promise<void> {
     const { environment, layout } = this.#context
     const id = run.unfinishedId
     if (id === null || run.isInterrupted) return

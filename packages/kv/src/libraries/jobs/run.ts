@@ -79,7 +79,7 @@ export function afterCrash(token: Token, nowMs: number): Token & { readonly retr
 }
 
 /** Runs the first job of a claimed token once, and records the outcome. Every write requires that the claim still holds. */
-export class Run {
+export class JobRun {
   readonly held: TokenEntry
   readonly #context: RunContext
   /** Frees the worker's slot. */

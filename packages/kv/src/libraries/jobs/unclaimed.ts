@@ -1,12 +1,12 @@
 /** Runs a job whose claim a full store has refused. Nothing records that run, so neither `cancel` nor another worker knows of it. */
 import { BalsaError } from '@balsa/raft'
-import type { Run, RunContext } from './run.js'
+import type { JobRun, RunContext } from './run.js'
 
 /** How often the worker reads the token and the job during the run. Its view has no jobs, and misses changes between sessions. */
 const CHECK_MS = 1000
 
 /** Starts the run unless its token has moved. Interrupts it if the token moves later, or if the job is deleted. */
-export async function startUnclaimed({ environment, layout, halted }: RunContext, run: Run): Promise<void> {
+export async function startUnclaimed({ environment, layout, halted }: RunContext, run: JobRun): Promise<void> {
   const { store, clock } = environment
   const revisionOf = async (path: string): Promise<number | undefined> =>
     (await store.range(layout.key(path), { keysOnly: true, signal: halted })).entries[0]?.modRevision

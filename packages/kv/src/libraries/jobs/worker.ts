@@ -26,7 +26,7 @@ import { isSuspect, pick, stealDelayMs } from './picker.js'
 import { Presence } from './presence.js'
 import { evictPredecessors, moveBack } from './recovery.js'
 import { Reporter } from './reporter.js'
-import { Run, type RunContext, UNWIND_MS } from './run.js'
+import { JobRun, type RunContext, UNWIND_MS } from './run.js'
 import type { Worker } from './types.js'
 import { startUnclaimed } from './unclaimed.js'
 import { QueueView } from './view.js'
@@ -85,7 +85,7 @@ export class QueueWorker implements Worker {
   readonly #id: string
   readonly #presence: Presence
   readonly #halt = new AbortController()
-  readonly #runs = new Set<Run>()
+  readonly #runs = new Set<JobRun>()
   readonly #jobCheck: JobCheck
   readonly #claims = new Set<Promise<void>>()
   /** Tokens to claim or run later, by path. Either the store was too full to requeue them, or their claim failed and must be retried. */
@@ -503,7 +503,7 @@ export class QueueWorker implements Worker {
       if (hasSlot) this.#release(1)
       hasSlot = false
     }
-    const run = new Run(this.#context, held, onIdle)
+    const run = new JobRun(this.#context, held, onIdle)
     this.#runs.add(run)
     this.#jobCheck.schedule()
     // If the lease ended before the claim's response came, another worker may have the token. A new lease does not bring it back.
