@@ -42,7 +42,8 @@ export class Pace {
     current.turnMs = Math.max(current.turnMs, turnMs)
     current.hasServed ||= isServed
     if (begunMs < this.#currentStartMs) return
-    // Periods that served nothing may have met an outage, so they count only until one serves.
+    // Ann's and Bob's calls time out during an outage, and Cy's then succeeds in 2 ms. Their periods say nothing about the load, so they
+    // are dropped now. Had Cy's timed out too, they would stay, because the queue might be overloaded.
     this.#periods = [...this.#periods.filter(({ hasServed }) => hasServed || !current.hasServed), current].slice(-PERIODS)
     this.turnMs = this.#periods.map((period) => period.turnMs).sort((a, b) => b - a)[AGREEING_PERIODS - 1] ?? 0
     this.#current = { turnMs: 0, hasServed: false }

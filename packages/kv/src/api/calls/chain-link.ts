@@ -12,8 +12,10 @@ export interface Predecessors {
 const NONE: Predecessors = { update: null, write: null }
 
 /**
- * One of several writes that are in flight together, each of which may be applied only if those before it have had their effect. Conditions
- * on keys cannot say that: another client may write the very value that an earlier update has failed to write.
+ * One of several writes that are in flight together, each of which may be applied only if those before it have had their effect.
+ *
+ * Conditions on keys cannot say that. Ann's update writes 8 if `stock` is unchanged, and Bob's then writes 7 if it is 8. Another process
+ * writes 8 first. Ann's write fails, but Bob's condition holds, and he would pass her. So his write names hers, and the cluster skips it.
  */
 export class ChainLink {
   readonly kind: keyof Predecessors

@@ -33,7 +33,10 @@ type Send = (
   reject: (error: BalsaError) => void,
 ) => void
 
-/** Sends the gets of one event-loop iteration as one linearizable read. It starts after all of them, so it is linearizable for each. */
+/**
+ * Sends the gets of one event-loop iteration as one linearizable read. Ann's `get('a')` and Bob's `get('b')` share a request, which starts
+ * after both calls, and so is linearizable for each. If Cy calls `put('a')` in the same iteration, Ann's get goes out first, on its own.
+ */
 export class GetBatcher {
   /** The gets that have not settled, and the bytes of their keys. */
   size = 0

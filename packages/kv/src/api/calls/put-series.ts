@@ -3,6 +3,8 @@
  * a series, which is sent when those in flight have ended, when it is full, or when another write follows it. The rest of a burst is sent
  * at the end of the same event-loop iteration, so that a burst takes one round trip.
  *
+ * Ann's message to `chat` is in flight when Bob and Cy publish theirs. Those two then go out as one series, and get a revision each.
+ *
  * Only first attempts are shared. Each put keeps its sequence number, so its call has its own result, deadline and signal, and is retried
  * alone.
  */

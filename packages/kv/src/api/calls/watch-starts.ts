@@ -1,6 +1,7 @@
 /**
  * Makes a watch report every later write of its own store. A watch without a start revision begins wherever the member is when it opens the
- * watch, so it keeps its ticket in the store's order until the member has responded. That normally takes one round trip.
+ * watch, so it keeps its ticket in the store's order until the member has responded. That normally takes one round trip. If Ann
+ * begins to watch `job/7` and at once puts that key, her put waits for that response, and so her watch reports it.
  *
  * A member can also refuse watches for a long time while it accepts writes, for example at its limit on watches. After MAX_HOLD_MS, one
  * linearizable read therefore fixes the start revision of all waiting watches, and the writes go on.

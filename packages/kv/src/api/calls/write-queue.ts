@@ -5,6 +5,10 @@
  * can therefore be pipelined through any member. A write that the client abandons is applied before the next write or never: the next write
  * can skip it only by raising `firstUnanswered`, which makes the abandoned write stale.
  *
+ * Ann's `put('a')` is write 5 of the session, and Bob's `put('b')` write 6. If hers is lost in a leader change, his is refused with
+ * OUT_OF_ORDER, and is retried after hers. If she gives up instead, his retry says that 6 is the first write without a response. The
+ * cluster then applies it, and refuses a late copy of 5.
+ *
  * Older clusters do not check the order. For them, the writes of one event-loop iteration are sent as a batch, and the next batch waits for
  * their results, so that only a leader change in the middle of a batch can reorder writes.
  *

@@ -1,4 +1,7 @@
-/** Puts with `ttlMs` on etcd and below cluster version 3, where the client has to grant the key leases itself. */
+/**
+ * Puts with `ttlMs` on etcd and below cluster version 3, where the client has to grant the key leases itself. Ann's
+ * `put('code', '1234', { ttlMs: 60_000 })` becomes a grant of a lease for 60 s, and then a put of `code` with that lease.
+ */
 import { BalsaError } from '@balsa/raft'
 import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
 import type { CommandResult } from '../../model/result.js'
@@ -38,7 +41,7 @@ export async function writeWithGrantedLeases(
   }
 }
 
-/** Resolves when only one call is ahead of the ticket. The grants of a whole line would slow down its turns. */
+/** Resolves when only one call is ahead of the ticket. If all waiting calls granted at once, they would delay the first. */
 async function untilNext(ticket: Ticket, turn: Promise<void>): Promise<void> {
   for (let ahead = ticket.blocker?.blocker; ahead?.hasLeft === false; ahead = ticket.blocker?.blocker)
     await Promise.race([turn, new Promise<void>((resolve) => ahead?.onProgress(resolve))])
@@ -50,7 +53,7 @@ interface WaitingWrite {
   readonly turn: Promise<void> | null
 }
 
-/** The grants do not wait for the ticket's turn, so that a turn on a key takes one request. */
+/** The grants do not wait for the earlier calls on the key, so that each call holds up the next for only one request. */
 async function grantAndWrite(
   environment: MultiStepEnvironment,
   txn: Txn,

@@ -9,12 +9,15 @@
  *   one at a time, whatever their keys.
  * - Writes and updates wait until all earlier watches have started.
  *
- * By these rules alone, a key that gets updates and writes in turn would change once per round trip at best. So a round of updates can ask
- * for the writes among them to be *sent early*, when the writes that they wait for are only in flight. The cluster skips such a write if
- * one of those fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
+ * Ann calls `update('a')`, Bob `put('a')`, Cy `put('b')` and Di `get('c')`. Di's get goes out at once. Bob's put is *held* until Ann's
+ * update has ended, and Cy's until Bob's has been sent.
  *
- * An update can lose to other processes until its deadline. So a write that is stuck behind updates (stuck-writes.ts) is set aside, unless
- * the order is strict. Later writes then wait for it only if they share a key with it.
+ * By these rules alone, a key that gets updates and writes alternately would change once per round trip at best. So if another update of
+ * `a` follows, its round asks for Bob's put to be *sent early*, while Ann's write is still in flight. The cluster skips the put if her
+ * write fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
+ *
+ * Ann's update can lose to other processes until its deadline. Bob's put is then stuck (stuck-writes.ts), and is *set aside* unless the
+ * order is strict. Later writes wait for it only if they share a key with it, so Cy's goes out.
  *
  * A call waits only for earlier calls, so they cannot deadlock. But an update's function may await a later call. Reads and writes therefore
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
@@ -354,7 +357,8 @@ export class CallOrder {
       this.#unpark(ticket)
       const blocker = this.#park(ticket)
       if (blocker === undefined) ticket.announceTurn()
-      // The wait for the writes between two updates is part of the second one's turn, or an overloaded line would refuse every update.
+      // In `update, put, update`, the second update begins when the first has ended. If its time were checked only after the put, an
+      // overloaded queue would refuse every update as too late.
       else if (ticket.kind === 'update' && blocker.kind !== 'update') ticket.begin(this.clock.now())
     }
     this.#woken.length = 0

@@ -1,6 +1,7 @@
 /**
  * The updates that are first on a key, and are not paused. A call that names a range or a lease searches these, so that its cost does not
- * grow with the updates that it need not wait for. The indexes are brought up to date when a call searches them.
+ * grow with the updates that it need not wait for. If a thousand updates wait on `cart/ann`, Bob's read of the prefix `cart/` looks at the
+ * first. The indexes are brought up to date when a call searches them.
  */
 import { leaseName, type Span } from './footprint.js'
 import { KeyIndex } from './key-index.js'

@@ -1,4 +1,7 @@
-/** The keys that a call can read and change, as far as its request says. */
+/**
+ * The keys that a call can read and change, as far as its request says. Ann's transaction that compares `price` and puts `total` under
+ * lease 7 reads `price` and the name of that lease, and writes `total`. Both of its branches count, because either may run.
+ */
 import { type ByteString, keyToString } from '../../backend/byte-string.js'
 import type { WriteCommand } from '../../model/command.js'
 import { boundsOf, type KeyRange, type RangeRequest } from '../../model/key-range.js'

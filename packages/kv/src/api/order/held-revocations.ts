@@ -1,6 +1,9 @@
 /**
  * A revocation can delete any key, as far as the client knows, so no call may pass it. If it waits for a busy key, the client therefore
  * asks for the keys of its lease. If that fails, the revocation keeps holding up all keys.
+ *
+ * Ann's update of `seat/1` keeps losing, and Bob revokes the lease of that key. Cy's `get('menu')` waits for the revocation. Once the
+ * cluster has said that the lease has only `seat/1`, the revocation counts as a write of that key, and Cy's get goes out.
  */
 import { keyToString } from '../../backend/byte-string.js'
 import { leaseName, type Span } from './footprint.js'

@@ -1,6 +1,9 @@
 /**
  * The updates of a `CallOrder`. An update is *paused* while its function waits for something, and *stalled* if it is paused or waits for a
  * stalled update. Reads and plain writes pass a stalled update, because the function may be waiting for them.
+ *
+ * Ann's function for `cart` awaits `get('cart')`, and Bob's `update('cart')` was called in between. Her update is paused, and his is
+ * stalled. If the get waited for either, none of the three would end.
  */
 import { FirstUpdates } from './first-updates.js'
 import type { Span } from './footprint.js'

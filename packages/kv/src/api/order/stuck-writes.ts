@@ -1,6 +1,9 @@
 /**
- * Decides when a write is *stuck* behind the updates of a busy key. It counts rounds that the cluster has responded to, and never time,
- * so an outage alone makes no write stuck.
+ * Decides when a write is *stuck* behind the updates of a busy key, so that writes to other keys may pass it.
+ *
+ * Ann calls `update('a')`, Bob `put('a')` and Cy `put('b')`. Bob's put is stuck once Ann's update has lost twice or waits for another
+ * process's reservation, or once three rounds on `a` have ended since his call. Only rounds that the cluster has responded to count, and
+ * never time, so an outage alone makes no write stuck.
  */
 import type { Span } from './footprint.js'
 import type { PendingUpdates } from './pending-updates.js'
@@ -49,8 +52,11 @@ export class StuckWrites {
   }
 
   /**
-   * Whether the write has waited through three rounds, or waits for an update that keeps losing. Behind a write that was set aside, the
-   * rounds of the key's oldest update count instead. `update` is the one that the write waits for.
+   * Whether the write has waited through three rounds, or waits for an update that keeps losing. `update` is the one that it waits for.
+   *
+   * Say that Bob's put of `a` has been set aside, and Di now puts `a` too. Hers has waited through no round yet, but `a` is known to be
+   * busy. So it is stuck at once if an update ahead of it has waited through three. Otherwise each new put of `a` would hold up all other
+   * keys for three more rounds.
    */
   isStuck(write: Ticket, update: Ticket | undefined): boolean {
     const aside = this.#unsent.asideBefore(write)

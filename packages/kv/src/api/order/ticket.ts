@@ -74,7 +74,7 @@ export class Ticket {
     return this.#blocked
   }
 
-  /** Calls that take turns on a key share a line, which keeps them productive under overload. */
+  /** The queue of the calls that run one after another on a key. Under overload it refuses those that can no longer finish in time. */
   get line(): Line<PendingCall> | null {
     return this.#line
   }
@@ -87,7 +87,7 @@ export class Ticket {
     return this.#waiter?.held ?? null
   }
 
-  /** When the call's turn in its line began, or null. */
+  /** When the call reached the front of its queue, or null. */
   get begunMs(): number | null {
     return this.#begunMs
   }
@@ -189,7 +189,7 @@ export class Ticket {
     this.#line = ahead.#line
   }
 
-  /** Begins the call's turn, unless it has begun. `spentMs` of it have passed. Returns false if its line has refused the call instead. */
+  /** Records that the call began `spentMs` ago, unless it has begun. Returns false if its queue refuses it for lack of time. */
   begin(nowMs: number, spentMs = 0): boolean {
     const { line, call } = this
     if (this.#begunMs !== null) return true
@@ -201,12 +201,12 @@ export class Ticket {
     return true
   }
 
-  /** Lets an update begin another turn in its next round. */
+  /** Lets an update begin again in its next round. */
   resetTurn(): void {
     this.#begunMs = null
   }
 
-  /** Removes the call from its line, which measures its turn. */
+  /** Removes the call from its queue, which learns how long it took. */
   leaveLine(nowMs: number): void {
     const { line, call, begunMs } = this
     if (line === null || call === null) return

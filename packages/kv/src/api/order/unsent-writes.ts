@@ -1,7 +1,9 @@
 /**
  * The plain writes that later ones could still overtake: those that are held, and those that were sent early.
  *
- * They wait in one *queue*, whatever their keys. The first can be *set aside*, and then holds up only the writes that share a key with it.
+ * They wait in one *queue*, whatever their keys. While Bob's `put('a')` waits for an update, Cy's `put('b')` and Di's `put('a')` wait
+ * behind it. The first write can be *set aside*, and then holds up only the writes that share a key with it: Cy's goes out, and Di's still
+ * waits.
  */
 import { invariant } from '@balsa/raft'
 import type { Footprint } from './footprint.js'

@@ -1,15 +1,16 @@
 /**
- * Limits how long a function that waits holds up the later updates of its keys.
+ * Limits how long an update's function that waits, say for I/O, holds up the later updates of its keys.
  *
- * Their functions run early, on the stored values, once it has waited for a sixteenth of their deadline, or if the functions of their line
- * leave its busy key alone. Their results are still taken in order.
+ * Ann's function for `cart` awaits a slow HTTP request, and Bob then calls `update('cart')` with a deadline of 8 s. After a sixteenth of
+ * that, Bob's function runs early, on the stored value. It runs sooner if the recent functions for `cart` have all left it unchanged. His
+ * result is still taken after Ann's, and only if `cart` is then still the same.
  *
- * The function may also be waiting for one of those updates. To end that deadlock, its update gives up its place, and joins the line again
- * when the function has ended. That happens:
+ * Ann's function may also be waiting for Bob's update, which is a deadlock. To end it, her update gives up its position, and joins the
+ * queue again when her function has ended. That happens:
  *
- * - At once, if the function has itself called an update that waits for it.
- * - Otherwise when it has waited for half the deadline of an update whose result is ready. The store cannot see all that a function awaits:
- *   it may be a lock whose holder awaits that update.
+ * - At once, if her function has itself called Bob's update.
+ * - Otherwise after 4 s, half of Bob's deadline, if his result is ready. The store cannot see all that her function awaits: it may be a
+ *   lock that Bob holds until his update has ended.
  */
 import type { Timer } from '@balsa/raft'
 import type { CallOrder } from '../order/call-order.js'

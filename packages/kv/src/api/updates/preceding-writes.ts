@@ -7,7 +7,10 @@ import { changesKey } from './round-keys.js'
 import type { RoundStep } from './round-plan.js'
 import type { Update } from './update-attempt.js'
 
-/** The plain writes that a round's next write must not overtake. One that only compares a key counts once an update changes it. */
+/**
+ * The plain writes that a round's next write must not overtake. Ann's `put('price')` precedes Bob's update of `price` in any case. Her
+ * transaction that only compares `price` precedes it only if his function changes that key.
+ */
 export class PrecedingWrites {
   readonly #unsent: UnsentWrites
   readonly #keepsOrder: boolean

@@ -1,4 +1,9 @@
-/** The entry that a key will have once a pending write succeeds. Its key and value are known, but its revisions and lease are not yet. */
+/**
+ * The entry that a key will have once a pending write succeeds. Its key and value are known, but its revisions and lease are not yet.
+ *
+ * Ann's write of 8 to `stock` is in flight, and Bob's function gets a predicted entry. It may use `entry.text()`. If it reads
+ * `entry.version`, it gets 0, so the round discards its result, and runs it again when Ann's write has ended.
+ */
 import { KeyValue } from '../store-types.js'
 
 /** What a predicted entry and its copies share. */

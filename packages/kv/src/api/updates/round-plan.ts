@@ -1,4 +1,9 @@
-/** Chooses the updates of a round, and finds the plain writes among them. */
+/**
+ * Chooses the updates of a round, and finds the plain writes among them.
+ *
+ * After Ann's `update('n')`, Bob's `increment('n')` and Cy's `update('n')`, the round has two steps: Ann's update, and Cy's with Bob's
+ * increment before it. Had Bob called `compareAndPut`, whose effect the store does not predict, the round would end before Cy.
+ */
 import type { CallOrder } from '../order/call-order.js'
 import { itemAfter, itemBefore } from '../order/key-index.js'
 import type { Ticket } from '../order/ticket.js'
@@ -28,8 +33,9 @@ export interface RoundStep {
 }
 
 /**
- * Returns the update as the first step of a round, or null if it must wait. Its first round can take held writes along. Otherwise a put,
- * an update and a touch for each of many keys would run one at a time, because each put is held behind the touch before it.
+ * Returns the update as the first step of a round, or null if it must wait. Its first round need not wait for the writes on its keys, but
+ * takes them along. Take a put, an update and a touch of `a`, and then the same for `b`. The touch of `a` waits for its update, and the put
+ * of `b` for that touch. If the update of `b` waited for that put, the keys would be served one at a time.
  */
 export function firstStep(order: CallOrder, waiting: WaitingUpdate): RoundStep | null {
   const { ticket, hasHadRound } = waiting

@@ -1,6 +1,9 @@
 /**
- * Runs a store's updates in call order. When an update's turn has come, it starts a round (update-round.ts), and takes along the updates
- * behind it on its busiest key.
+ * Runs a store's updates in call order. An update that waits for no earlier call starts a round (update-round.ts), which takes along the
+ * updates behind it on its busiest key.
+ *
+ * Ann calls `updateMany(['stock', 'cart/ann'])`, Bob `updateMany(['stock', 'cart/bob'])`, and Cy `update('visits')`. Ann's round takes
+ * Bob's update along, and reads all three of their keys at once. Cy shares no key with them, so his round runs beside theirs.
  */
 import { type BalsaError, invariant } from '@balsa/raft'
 import { CallMap, runningUpdateFunction } from '@balsa/raft/internal'
@@ -81,7 +84,7 @@ export class UpdateLines {
   }
 
   #startRounds(): void {
-    // An update that its line refuses makes the next one due.
+    // `#due` can grow in this loop: if an update is refused for lack of time, the one behind it becomes due.
     for (const waiting of this.#due) {
       const { ticket, round } = waiting
       const step = round === null && !ticket.hasLeft ? firstStep(this.#order, waiting) : null
@@ -115,7 +118,7 @@ export class UpdateLines {
     })
   }
 
-  /** Runs the function before the update's turn. Its round takes the result if the keys are still the same, and reports a failing read. */
+  /** Runs the function while the update still waits. Its round uses the result if the keys are unchanged, and reports a failing read. */
   async #runEarly(waiting: WaitingUpdate): Promise<void> {
     if (this.#readingEarly.has(waiting)) return
     this.#readingEarly.add(waiting)

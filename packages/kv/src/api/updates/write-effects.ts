@@ -1,4 +1,7 @@
-/** What a plain write will make of a key's value, so that the update after it need not wait. That update's write checks the prediction. */
+/**
+ * What a plain write will make of a key's value, so that the update after it need not wait. If `n` is 4 and Ann's `increment('n')` is
+ * pending, Bob's function runs on 5. The condition of his write checks that prediction.
+ */
 import { type ByteString, keyToString } from '../../backend/byte-string.js'
 import { parseCounter } from '../../model/counter.js'
 import { boundsOf, isIn } from '../../model/key-range.js'
