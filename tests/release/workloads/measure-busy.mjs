@@ -26,7 +26,10 @@ function arrivalsOf(perSecond, runMs, random) {
   return arrivals
 }
 
-/** Repeats `step`, and resolves to its longest time. @param {VirtualStore} world @param {number} runMs @param {() => Promise<unknown>} step */
+/**
+ * Repeats `step`, and resolves to its longest time.
+ * @param {VirtualStore} world @param {number} runMs @param {() => Promise<unknown>} step
+ */
 async function longestWaitOf(world, runMs, step) {
   const { clock } = world
   let longestMs = 0

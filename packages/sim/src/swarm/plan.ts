@@ -245,9 +245,10 @@ const BY_REMAINDER_OF_40: Readonly<Record<number, Profile>> = { 25: 'updates', 3
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const reserved = BY_REMAINDER_OF_40[seed % 40] ?? BY_REMAINDER[seed % 20]
-  // These two profiles take no seed that enables authentication, or too few of those would remain.
-  const unreserved = reserved === 'replacement' || reserved === 'cache' ? drawWith(seed, wanted, undefined) : null
-  return unreserved?.service?.access === true ? unreserved : drawWith(seed, wanted, reserved)
+  // These profiles take no seed that enables authentication, and `updates` none that upgrades, or too few of those would remain.
+  const unreserved = reserved === 'replacement' || reserved === 'cache' || reserved === 'updates' ? drawWith(seed, wanted, undefined) : null
+  const isKept = unreserved?.service?.access === true || (reserved === 'updates' && unreserved?.service?.upgrade === true)
+  return isKept ? unreserved : drawWith(seed, wanted, reserved)
 }
 
 function drawWith(seed: number, wanted: Profile, reserved: Profile | undefined): Plan {
