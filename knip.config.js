@@ -43,7 +43,7 @@ export default {
         'tests/compat/containers/buyers.mjs',
         'tests/compat/redis/application.mjs',
         'tests/compat/redis/socket-worker.mjs',
-        'tests/process/sqlite/{digest,machine-checks}.mjs',
+        'tests/process/sqlite/{digest,machine-checks,plain-sqlite-checks}.mjs',
         'tests/release/record-fixtures.mjs',
         'tests/release/workloads/{measure,measure-steady}.mjs',
         'tests/process/takeover-worker.mjs',
