@@ -1,10 +1,14 @@
 /**
  * Ends the locks and leaderships of a single node's dead processes. Lease time stands still while the store is closed, and each opening
  * grants a grace period, so a script whose runs are shorter than the TTL would never see such a lock expire.
+ *
+ * For example, `import.mjs` takes the lock `report` with a TTL of 60 s at 12:00:00, and is killed. Its ledger file keeps that time. A run
+ * at 12:00:30 leaves the lock alone. A run at 12:01:05 finds the ledger's owner dead and the TTL over, and revokes the lease.
  */
 import { rmSync, statSync, utimesSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isLockLease } from '@balsa/kv/internal'
+import { invariant } from '@balsa/raft'
 import type { Member } from '@balsa/server'
 import { type LedgerFile, listLedgers, TOUCH_INTERVAL_MS } from './lock-ledger.js'
 
@@ -80,6 +84,7 @@ export class AbandonedLocks {
     const renewedMs = statSync(ledger.path).mtimeMs + TOUCH_INTERVAL_MS
     let nextMs = Infinity
     const endIfDue = async (lease: bigint): Promise<void> => {
+      invariant(lease >= ledger.first && lease < ledger.end, "only the leases in a dead opening's ledger are revoked")
       const { answer } = await store.readWithAge({ type: 'lease', lease, withKeys: false, keysFrom: '' }, read)
       if (answer.lease === null) return
       const dueMs = (this.#renewed.has(lease) ? Date.now() : renewedMs) + answer.lease.ttlMs

@@ -5,6 +5,9 @@
  *
  * The opening with that token numbers its lock leases from FIRST up to END, in hexadecimal. The file's modification time is that of the
  * last grant or renewal of one. A failure to write the file is ignored, and the locks then expire like a client's.
+ *
+ * For example, the first lock of `web` creates a file for 1,024 leases. Its next 1,023 locks only update the file's time, and the one after
+ * them renames the file to a larger END.
  */
 import { readdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

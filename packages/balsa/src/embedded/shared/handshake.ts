@@ -8,6 +8,9 @@
  *     manage    the call's      the connection closes
  *     client                    the protocols of a client port
  *
+ * For example, `mail` first sends `attach`, and keeps that connection to learn when the member in `web` is gone. It then opens a second one
+ * with `store` for its calls, and a third with `manage` for `store.status()`.
+ *
  * Each line has a `proof` that its sender knows the entry's name. A Windows pipe lacks the directory's permissions, and another user
  * can take its name once the member is dead. Releases must be able to share a store, so fields may only be added.
  */

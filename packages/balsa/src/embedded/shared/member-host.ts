@@ -3,6 +3,9 @@
  *
  * A host listens before it asks for the directory's lock, and until it has released it. So the others wait for it instead of starting
  * threads of their own, and a lock without a listener belongs to a process that does not share.
+ *
+ * For example, `web` and `mail` both start a host, and `web` gets the lock. `mail` is refused, sees the socket of `web`, and attaches there.
+ * If a script without `shared: true` had the lock, `mail` would see no socket, and report LOCKED.
  */
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -24,7 +27,7 @@ import { VersionHold } from './version-hold.js'
 const HELLO_TIMEOUT_MS = 10_000
 const POLL_MS = 10
 const PRUNE_AFTER_MS = 1000
-/** If this process is killed, all others wait while the next member applies the log since the last checkpoint. */
+/** The most log entries between two checkpoints. If this process is killed, all others wait while the next member replays them. */
 const REPLAY_ENTRIES = 4000
 
 interface Running {
@@ -100,7 +103,9 @@ class MemberHost {
     }
   }
 
+  /** Whether another process that shares the store may have the lock. */
   async #hasRival(): Promise<boolean> {
+    // Claims do not count, because only a host asks for the lock.
     const others = this.#sockets.list(MEMBER_PREFIX).filter((entry) => entry.name !== this.#name && !isClaim(entry))
     return (await isAnyAlive(this.#sockets, others)) || this.#sockets.hasUnlistedListener()
   }
@@ -150,6 +155,7 @@ class MemberHost {
     const respond = (result?: unknown): void => reply(socket, this.#name, { result })
     switch (hello.purpose) {
       case 'attach': {
+        // balsactl lacks the application's options, so it leaves the member to the first application that comes.
         if (this.#opener.role === 'tool' && hello.role !== 'tool') return this.#close()
         socket.once('close', () => this.#pruneSoon())
         await locks.sweep()

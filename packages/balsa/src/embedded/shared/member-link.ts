@@ -1,13 +1,16 @@
 /**
  * One opening's link to a shared store's member. When the member's process closes or dies, the link searches again. For the store that is
  * a restart of its member: the sessions, leases and history are in the log, so it repeats its calls and resumes its watches.
+ *
+ * For example, `mail` sends `increment('n')` to the member in `web`, which logs it and is killed before it responds. The link of `mail` finds
+ * the next member, and the store sends the call again. That member finds the call in the session table, and returns the first result.
  */
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { NodeRandom } from '@balsa/host'
 import { describeProcess, requireVolume, SocketsDirectory } from '@balsa/host/internal'
 import { drawIncarnationToken, maxClusterVersionOf, requireSupported } from '@balsa/kv/internal'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, invariant } from '@balsa/raft'
 import { keepWorkerCode, MemberThread } from '../member-thread.js'
 import { type OpenContext, ReasonLog, WARN_AFTER_MS } from '../opening.js'
 import type { StoreSettings } from '../store-options.js'
@@ -46,6 +49,7 @@ export class MemberLink {
   static async open(settings: StoreSettings, context: OpenContext, role: Role, useWorker: boolean): Promise<MemberLink | null> {
     if (settings.tuning.requireVolume === true) await requireVolume(settings.dataDir)
     const opener = { role, token: drawIncarnationToken(new NodeRandom()), maxVersion: maxClusterVersionOf(settings.tuning) }
+    invariant(/^[\da-z]{8,}$/.test(opener.token), "an opening's token can be read back from the names of its entries")
     const sockets = await SocketsDirectory.create(settings.dataDir)
     const plan = { sockets, settings: { ...settings, dataDir: sockets.dataDir }, opener, context, useWorker }
     const cancelExitTask = sockets.unlistAtExit(memberPrefixOf(opener.token))
@@ -77,7 +81,7 @@ export class MemberLink {
     return this.#stop.signal
   }
 
-  /** The way to the member, or null during a search. */
+  /** The member's thread or the connection to its process, or null during a search. */
   get route(): Route | null {
     return this.#state instanceof MemberSearch ? null : this.#state
   }
@@ -134,6 +138,7 @@ export class MemberLink {
     let route = first
     try {
       while (await this.#outlives(route)) {
+        invariant(route instanceof MemberThread || route.socket.destroyed, 'a takeover begins only when the former member has hung up')
         const search = new MemberSearch(this.#plan, route)
         this.#state = search
         await leave(route)

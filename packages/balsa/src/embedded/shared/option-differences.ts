@@ -1,4 +1,7 @@
-/** The options of the process that runs a shared store's member apply to all. The others warn if theirs differ. */
+/**
+ * The options of the process that runs a shared store's member apply to all. The others warn if theirs differ. For example, if `web` runs
+ * the member without a quota and `mail` opens the store with one, `mail` warns that its quota does not apply.
+ */
 import type { StoreSettings } from '../store-options.js'
 import type { Greeting } from './handshake.js'
 

@@ -7,6 +7,9 @@ const PROBE_INTERVAL_MS = 1000
 /**
  * Keeps the cluster version at one that every opening can run, so that each can take over. An opening lists itself before it attaches.
  * So either `limit` sees it, or its greeting has the version that `limit` has allowed.
+ *
+ * For example, `old` can run version 6 and `new` version 7. While `old` is listed, the member in `new` stays at 6. Once `old` has closed,
+ * the store goes to 7, and the greeting tells a process that can run only 6 that it is too old.
  */
 export class VersionHold {
   readonly #sockets: SocketsDirectory
