@@ -2,13 +2,12 @@
 /** One process of takeover.test.mjs. It works until it gets a message, records what it sees, and exits with an error if any call fails. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, renameSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openStore } from 'balsa'
 
 /** Longer than the test, so that only a known death frees a job, and nothing excuses a lost lock. */
 const ttlMs = 600_000
-const [dataDir = '', journal = '', name = ''] = process.argv.slice(2)
+const [dataDir = '', journal = '', name = '', module = 'balsa'] = process.argv.slice(2)
 const now = () => Number(process.hrtime.bigint() / 1000n)
 const record = (/** @type {object} */ event) => appendFileSync(journal, `\n${JSON.stringify({ ...event, name, at: now() })}`)
 
@@ -17,6 +16,20 @@ const stopping = once(process, 'message').then(() => (isStopping = true))
 const exitIfOrphaned = () => process.exit(1)
 process.once('disconnect', exitIfOrphaned)
 
+// The test leaves the name of a signal in a file. The first process of this build that starts a member takes the file, and gets the signal.
+process.on('worker', () => {
+  if (module !== 'balsa') return
+  try {
+    renameSync(`${journal}.signal`, `${journal}.${name}`)
+  } catch {
+    return
+  }
+  record({ type: 'claimed' })
+  process.kill(process.pid, readFileSync(`${journal}.${name}`, 'utf8'))
+})
+
+/** @type {typeof import('balsa')} */
+const { openStore } = await import(module)
 const store = await openStore({ dataDir, shared: true, deadlineMs: 120_000, openTimeoutMs: 120_000 })
 const own = await store.lock(`own/${name}`, { ttlMs })
 const [short, long] = [store.queue('short', { crashes: 100 }), store.queue('long', { crashes: 100 })]

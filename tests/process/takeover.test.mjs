@@ -1,23 +1,29 @@
 // @ts-check
-/** Starts, closes and kills the processes of a shared store, also during a takeover, and checks the history, the locks and the jobs. */
+/**
+ * Starts, closes, suspends and kills the processes of a shared store, also during a takeover, and checks the history, the locks and the jobs.
+ * Some of the processes run release 0.8.0.
+ */
 import assert from 'node:assert/strict'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { releasedBuild } from '../release/released-build.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { generator } from './generator.mjs'
 import { Machine } from './shared-process.mjs'
 
 const SEED = Number(process.env['BALSA_SEED'] ?? 1)
-const ROUNDS = Number(process.env['BALSA_ROUNDS'] ?? 8)
+const ROUNDS = Number(process.env['BALSA_ROUNDS'] ?? 12)
 const SIZE = 4
+const RELEASED = pathToFileURL(releasedBuild('0.8.0').index).href
 const PATIENTLY = { timeoutMs: 120_000, intervalMs: 100 }
 /** The monotonic clock, which all processes of a machine share, in microseconds. */
 const now = () => Number(process.hrtime.bigint() / 1000n)
 
 /** @typedef {{ type: string, name: string, at: number, start: number, value: number, token: number, job: string }} Event */
-/** @typedef {ReturnType<Machine['spawn']> & { name: string }} Process */
+/** @typedef {ReturnType<Machine['spawn']> & { name: string, isReleased: boolean }} Process */
 
 class Fleet {
   /** @type {Set<Process>} */
@@ -27,6 +33,7 @@ class Fleet {
   #machine
   #journal
   #started = 0
+  releasedCount = 0
 
   /** @param {Machine} machine */
   constructor(machine) {
@@ -41,9 +48,39 @@ class Fleet {
     return lines.filter((line) => line.endsWith('}')).map((line) => JSON.parse(line))
   }
 
-  start() {
+  start(isReleased = false) {
     const name = `p${++this.#started}`
-    this.running.add({ ...this.#machine.spawn(['tests/process/takeover-worker.mjs', this.#machine.dataDir, this.#journal, name]), name })
+    if (isReleased) this.releasedCount++
+    const args = ['tests/process/takeover-worker.mjs', this.#machine.dataDir, this.#journal, name, isReleased ? RELEASED : 'balsa']
+    this.running.add({ ...this.#machine.spawn(args), name, isReleased })
+  }
+
+  /**
+   * Ends the host, and sends a signal to the process that claims the next start. A suspended claimant is resumed once the others have gone on
+   * without it. A process of 0.8.0 claims nothing, so it is suspended until there is a claimant.
+   * @param {'kill' | 'close'} end @param {'SIGKILL' | 'SIGSTOP'} signal
+   */
+  async strikeClaimant(end, signal) {
+    const [host, since] = [await this.host(), now()]
+    const released = [...this.running].filter((each) => each.isReleased && each !== host)
+    for (const { child } of released) child.kill('SIGSTOP')
+    writeFileSync(`${this.#journal}.new`, signal)
+    renameSync(`${this.#journal}.new`, `${this.#journal}.signal`)
+    await this[end](host)
+    const claimed = () => this.events().find(({ type, at }) => type === 'claimed' && at > since)
+    const { name, at } = await until(claimed, { ...PATIENTLY, what: 'a claim' })
+    for (const { child } of released) child.kill('SIGCONT')
+    const claimant = [...this.running].find((each) => each.name === name)
+    assert.ok(claimant !== undefined)
+    if (signal === 'SIGKILL') {
+      assert.deepEqual(await claimant.exited, [null, 'SIGKILL'])
+      this.running.delete(claimant)
+      this.killedAt.set(name, at)
+      return
+    }
+    const hasGoneOn = () => this.events().some((event) => event.type === 'increment' && event.start > at)
+    await until(hasGoneOn, { ...PATIENTLY, what: 'a call without the suspended claimant' })
+    claimant.child.kill('SIGCONT')
   }
 
   /** Resolves as soon as a process has the directory's lock, which is before its member is ready. */
@@ -69,8 +106,9 @@ class Fleet {
   }
 
   /** Starts the missing processes, and waits until each has completed a call. */
-  async settle() {
-    while (this.running.size < SIZE) this.start()
+  async settle(wantsReleased = () => false) {
+    // At most one runs 0.8.0, so two of this build survive any host: one to claim the start, and one to find that claimant gone.
+    while (this.running.size < SIZE) this.start(wantsReleased() && ![...this.running].some(({ isReleased }) => isReleased))
     const since = now()
     const hasProgress = () => {
       for (const { child, name } of this.running) assert.equal(child.exitCode, null, `${name} has failed`)
@@ -131,28 +169,32 @@ async function checkJobs(events, killedAt, store) {
 test(`takeovers lose nothing (replay: BALSA_SEED=${SEED} BALSA_ROUNDS=${ROUNDS} node --test tests/process/takeover.test.mjs)`, async (context) => {
   const [machine, random] = [new Machine(context), generator(SEED)]
   const fleet = new Fleet(machine)
-  const duringTakeover = [
-    async () => fleet.kill(await sleep(random.int(80), await fleet.host())),
-    async () => fleet.close(random.pick([...fleet.running])),
-    async () => fleet.kill(random.pick([...fleet.running])),
-    async () => fleet.start(),
+  /** @type {(second: () => Promise<unknown>) => (end: 'kill' | 'close') => Promise<unknown>} */
+  const during = (second) => async (end) => fleet[end](await fleet.host()).then(second)
+  /** @type {((end: 'kill' | 'close') => Promise<unknown>)[]} */
+  const takeovers = [
+    during(async () => fleet.kill(await sleep(random.int(80), await fleet.host()))),
+    during(async () => fleet.close(random.pick([...fleet.running]))),
+    during(async () => fleet.kill(random.pick([...fleet.running]))),
+    during(async () => fleet.start()),
+    (end) => fleet.strikeClaimant(end, 'SIGKILL'),
+    (end) => fleet.strikeClaimant(end, 'SIGSTOP'),
   ]
-  // Every eight rounds combine each end of the host with each second event, in a random order.
+  // Every twelve rounds combine each end of the host with each second event, in a random order.
   /** @type {number[]} */
   let left = []
   for (let round = 0; round < ROUNDS; round++) {
-    if (left.length === 0) left = [...Array(2 * duringTakeover.length).keys()]
+    if (left.length === 0) left = [...Array(2 * takeovers.length).keys()]
     const [choice = 0] = left.splice(random.int(left.length), 1)
-    await fleet.settle()
+    await fleet.settle(() => random.int(2) === 0)
     await sleep(random.int(200))
-    await fleet[choice % 2 === 0 ? 'kill' : 'close'](await fleet.host())
-    await duringTakeover[choice >> 1]?.()
+    await takeovers[choice >> 1]?.(choice % 2 === 0 ? 'kill' : 'close')
   }
   await fleet.settle()
   await Promise.all([...fleet.running].map((each) => fleet.close(each)))
   const [events, store] = [fleet.events(), await machine.open()]
   const total = Number((await store.get('n'))?.text())
-  context.diagnostic(`${total} increments, ${fleet.killedAt.size} kills`)
+  context.diagnostic(`${total} increments, ${fleet.killedAt.size} kills, ${fleet.releasedCount} processes of 0.8.0`)
   checkHistory(events, total)
   checkLocks(events)
   await checkJobs(events, fleet.killedAt, store)
