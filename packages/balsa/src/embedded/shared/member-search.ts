@@ -70,14 +70,17 @@ export class MemberSearch {
   }
 
   async run(): Promise<Route> {
+    const { signal } = this.#plan.context
+    signal.addEventListener('abort', this.#dials.wake)
     try {
       for (;;) {
         const route = await this.#poll().catch((cause: unknown) => this.#tolerate(cause))
         if (route !== null) return route
         this.#checkTime()
-        await this.#dials.pause()
+        await this.#dials.pause(this.#awaited === undefined || this.#awaited.as === 'successor' ? 'fast' : 'slow')
       }
     } finally {
+      signal.removeEventListener('abort', this.#dials.wake)
       this.#dials.reset()
     }
   }
