@@ -3,7 +3,6 @@
 
 const SESSIONS = ['packages/balsa/src/adapters/sessions.test.ts']
 const HELD = ['packages/balsa/src/adapters/held-responses.test.ts']
-const TIME_LEFT = ['packages/balsa/src/adapters/session-time-left.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const sessions = [
@@ -27,54 +26,44 @@ export const sessions = [
   },
   {
     key: 'SA4',
-    title: 'a slow request takes a logout for an expiry',
-    patches: [['balsa/adapters/expired-sessions', '(await keys.get(id, { revision: seen.revision })) === null', 'true']],
+    title: 'the renewal of a session that is gone stores it again',
+    patches: [
+      ['balsa/adapters/sessions', "=== false)\n                return 'gone'", '=== false) return this.#put(keys, write, read.json)'],
+    ],
     tests: SESSIONS,
   },
   {
     key: 'SA5',
-    title: 'a slow request restores a session that another has restored, and that was then logged out',
-    patches: [['balsa/adapters/expired-sessions', 'event.entry.version === 1', 'false']],
+    title: "Fastify's key expires during a slow request",
+    patches: [['balsa/adapters/slow-requests', 'if (!this.#sessions.isWriting(key))', 'if (false)']],
     tests: SESSIONS,
   },
   {
     key: 'SA6',
-    title: 'a slow request restores a session on a cluster that does not record expiries',
-    patches: [['balsa/adapters/expired-sessions', 'adapterLinkOf(keys)?.recordsExpiries?.() !== true', 'false']],
-    tests: TIME_LEFT,
-  },
-  {
-    key: 'SA7',
-    title: 'a slow request restores its session over one that was stored meanwhile',
-    patches: [['balsa/adapters/sessions', 'compare: [{ key, createRevision: 0 }]', 'compare: []']],
-    tests: SESSIONS,
-  },
-  {
-    key: 'SA8',
     title: "Fastify's store returns an ended session whose key was kept for a slow request",
     patches: [['balsa/fastify-session', '&& hasEnded(read)', '&& false']],
     tests: SESSIONS,
   },
   {
-    key: 'SA9',
+    key: 'SA7',
     title: 'a lifetime that has lost a millisecond counts as a change',
     patches: [['balsa/adapters/session-json', 'MAX_DRIFT_MS = 1000', 'MAX_DRIFT_MS = 0']],
     tests: SESSIONS,
   },
   {
-    key: 'SA10',
+    key: 'SA8',
     title: 'a change stores a session again whose fixed lifetime has ended',
     patches: [['balsa/adapters/sessions', 'write.mayCreate ? [timed] : []', '[timed]']],
     tests: SESSIONS,
   },
   {
-    key: 'SA11',
+    key: 'SA9',
     title: 'a late error loses a held response that has no body',
     patches: [['balsa/adapters/held-output', 'this.#output.writableCorked === 0', 'false']],
     tests: HELD,
   },
   {
-    key: 'SA12',
+    key: 'SA10',
     title: 'an aborted response is completed while its held bytes leave',
     patches: [['balsa/adapters/held-output', '(isDropping ||= this.#writes.size > 0)', 'false']],
     tests: HELD,

@@ -1,14 +1,14 @@
 /** A session's renewal depends on the time that its member says is left. */
 import { MAX_CLUSTER_VERSION } from '@balsa/kv'
-import { Cookie, type SessionData } from 'express-session'
+import type { SessionData } from 'express-session'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { ServiceCluster } from '../../../service/src/service-cluster.test-support.js'
 import { ExpressSessionStore } from '../express-session.js'
 
 const TTL_MS = 600_000
 
-async function start(kind: 'storeOn' | 'cachingStoreOn', version = MAX_CLUSTER_VERSION) {
-  const cluster = await ServiceCluster.start(Array<number>(3).fill(version), [0, 0, 0])
+async function start(kind: 'storeOn' | 'cachingStoreOn') {
+  const cluster = await ServiceCluster.start(Array<number>(3).fill(MAX_CLUSTER_VERSION), [0, 0, 0])
   const now = vi.spyOn(performance, 'now').mockImplementation(() => cluster.clock.now())
   onTestFinished(() => now.mockRestore())
   const follower = cluster.withRole('follower')
@@ -45,18 +45,4 @@ it.each(['storeOn', 'cachingStoreOn'] as const)('renews a session at a member th
   const { lastIndex } = follower.replica.status()
   await visit()
   expect(follower.replica.status().lastIndex).toBe(lastIndex)
-})
-
-it.each([
-  [5, 'stored again'],
-  [4, 'ended'],
-])('at cluster version %i, a session that has expired before the save of its request is %s', async (version, outcome) => {
-  const { cluster, store, stored } = await start('storeOn', version)
-  const sessions = new ExpressSessionStore(store, { ttlMs: 1000 })
-  await cluster.run(sessions.set('id', { cookie: new Cookie() }))
-  const res = { end: (): unknown => sessions.set('id', session), writableEnded: false }
-  const session = sessions.createSession({ res } as never, (await cluster.run(sessions.get('id'))) as SessionData)
-  await cluster.clock.advanceAsync(3000)
-  await cluster.run(Promise.resolve(res.end()))
-  expect((await stored()) === null ? 'ended' : 'stored again').toBe(outcome)
 })

@@ -200,13 +200,12 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     expect(await site.visit()).toBe('ann')
   })
 
-  // Without `resave`, express-session only touches the session, and connect-redis does not store a missing one again for that.
-  it.each([20_000, 58_000])('only a save keeps a session whose expiry passes during a request that began after %i ms', async (idleMs) => {
+  it.each([20_000, 58_000])('only Fastify keeps an unchanged session that expires in a request that began after %i ms', async (idleMs) => {
     const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
     await site.logIn()
     await site.pass(idleMs)
     await site.visit(() => site.wait(50_000))
-    expect(await site.visit()).toBe(library === 'Express' ? 'nobody' : 'ann')
+    expect(await site.visit()).toBe(library === 'Fastify' ? 'ann' : 'nobody')
     await site.wait(MINUTE_MS + 1000)
     expect(await site.visit()).toBe('nobody')
   })
@@ -382,88 +381,28 @@ it.each<Setup>([
   expect([await site.visit(() => site.wait(7000)), await site.visit()]).toEqual(['ann', 'nobody'])
 })
 
-describe('a slow request of Express with resave, whose session has expired meanwhile', () => {
-  async function nearItsEnd(setup: Partial<Setup> = {}) {
-    const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: MINUTE_MS }, options: { ttlMs: MINUTE_MS }, ...setup })
+describe.each(['Express', 'Express with resave'] as const)('%s, when a session has expired during a request', (library) => {
+  type Site = Awaited<ReturnType<typeof siteOf>>
+
+  /** Returns the user of the next page. */
+  async function userAfter(act: (site: Site, request: express.Request) => unknown): Promise<string> {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
     await site.logIn()
     await site.pass(58_000)
-    return site
+    await site.visit((_, request) => site.wait(5000).then(() => act(site, request as unknown as express.Request)))
+    return site.visit()
   }
 
-  it.each([{ maxAge: MINUTE_MS }, {}])('stores it again for one lifetime, with %o', async (settings) => {
-    const site = await nearItsEnd({ cookie: settings })
-    await site.visit(() => site.pass(2 * MINUTE_MS))
-    expect((await site.leftMs()) / MINUTE_MS).toBeCloseTo(1.005, 2)
-    expect(await site.visit()).toBe('ann')
+  it('keeps it if the application touches and saves it', async () => {
+    expect(await userAfter((_, { session }) => new Promise((done) => [session.touch(), session.save(done)]))).toBe('ann')
   })
 
-  it('stores it again after a renewal by another request, and beside a second slow one', async () => {
-    const site = await nearItsEnd()
-    await site.visit(() => site.visit().then(() => site.pass(2 * MINUTE_MS)))
-    expect(await site.visit()).toBe('ann')
-    await site.visit(() => site.visit(() => site.pass(2 * MINUTE_MS)))
-    expect(await site.visit()).toBe('ann')
-  })
-
-  it('leaves it ended until the request ends', async () => {
-    const site = await nearItsEnd()
-    await site.visit(() => site.pass(5000).then(async () => expect(await site.leftMs()).toBe(0)))
-  })
-
-  it('leaves it ended if the headers were sent a lifetime ago', async () => {
-    const site = await nearItsEnd()
-    await site.visit((_, request) => {
-      ;(request as unknown as express.Request).res?.flushHeaders()
-      return site.pass(2 * MINUTE_MS)
-    })
-    expect(await site.visit()).toBe('nobody')
-  })
-
-  type Site = Awaited<ReturnType<typeof nearItsEnd>>
-  const logOut = (site: Site) => site.visit((session) => call(session, 'destroy'))
-
-  it.each<[string, (site: Site) => Promise<unknown>]>([
-    ['a logout', logOut],
-    ['a renewal and a logout', (site) => site.visit().then(() => logOut(site))],
-    ['a change', (site) => site.visit((session) => delete session.user)],
-    ['a shorter lifetime', (site) => site.visit((session) => (Object.assign(session, { user: 'bob' }).cookie.maxAge = 1000))],
-    ['the logout of what a second slow request has stored again', (site) => site.visit(() => site.pass(5000)).then(() => logOut(site))],
-    ['a logout that is compacted', (site) => logOut(site).then(async () => site.store.compact((await site.store.put('k', 'v')).revision))],
-  ])('does not undo %s', async (_, act) => {
-    const site = await nearItsEnd()
-    await site.visit(() => act(site).then(() => site.pass(2 * MINUTE_MS)))
-    expect(await site.visit()).toBe('nobody')
-  })
-
-  it('does not overwrite what another instance stores just before', async () => {
-    const site = await nearItsEnd()
-    await site.visit(async (_, request) => {
-      const key = `sessions/${(request as unknown as express.Request).sessionID}`
-      const changed = (await site.store.get(key))?.text().replace('"ann"', '"bob"') ?? ''
-      const transaction = site.store.transaction.bind(site.store)
-      await site.pass(5000)
-      const put = site.store.put.bind(site.store)
-      // The transaction that restores the session follows the put of the marker.
-      vi.spyOn(site.store, 'put').mockImplementationOnce((...marker) => {
-        vi.spyOn(site.store, 'transaction').mockImplementationOnce((...given) => put(key, changed).then(() => transaction(...given)))
-        return put(...marker)
-      })
-    })
-    expect(await site.visit()).toBe('bob')
-  })
-
-  it('does not undo a logout that is called while it reads the history', async () => {
-    const site = await nearItsEnd()
-    await site.visit(async (_, request) => {
-      const { sessionStore, sessionID } = request as unknown as express.Request
-      const put = site.store.put.bind(site.store)
-      vi.spyOn(site.store, 'put').mockImplementationOnce((...given) => {
-        sessionStore.destroy(sessionID)
-        return put(...given)
-      })
-      await site.pass(5000)
-    })
-    expect(await site.visit()).toBe('nobody')
+  it.each<[string, Parameters<typeof userAfter>[0]]>([
+    ["the store's destroy", (site, { sessionID }) => new ExpressSessionStore(site.store).destroy(sessionID)],
+    ['clear', (site) => new ExpressSessionStore(site.store).clear()],
+    ['a logout', (site) => site.visit((session) => call(session, 'destroy'))],
+  ])('does not undo %s that follows the expiry', async (_, act) => {
+    expect(await userAfter(act)).toBe('nobody')
   })
 })
 
@@ -529,8 +468,8 @@ it('requests share one timer delay, because Node.js keeps a list for each delay 
   expect(delays).toEqual(Array(5).fill(MINUTE_MS))
 })
 
-it.each(['Express with resave', 'Fastify'] as const)('%s keeps a session that would end minutes into its request', async (library) => {
-  const site = await siteOf({ library, cookie: { maxAge: 5 * MINUTE_MS } })
+it('Fastify keeps a session that would end minutes into its request', async () => {
+  const site = await siteOf({ library: 'Fastify', cookie: { maxAge: 5 * MINUTE_MS } })
   await site.logIn()
   await site.pass(2.5 * MINUTE_MS)
   expect([await site.visit(() => site.wait(3 * MINUTE_MS)), await site.visit()]).toEqual(['ann', 'ann'])

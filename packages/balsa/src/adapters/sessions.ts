@@ -16,7 +16,6 @@ import { reportingTimeLeft } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { AdapterCalls } from './adapter-calls.js'
 import { type Callback, settle, toTtlMs, whenOpenIn } from './adapter-store.js'
-import { hasExpiredUnchanged } from './expired-sessions.js'
 import { FailureWarnings } from './failure-warnings.js'
 import { trackResponses } from './held-responses.js'
 import { hiddenField } from './hidden-field.js'
@@ -65,8 +64,6 @@ export interface SaveCondition {
 interface StoredVersion {
   readonly json: string
   readonly modRevision: number
-  /** The store's revision when this version was read or written. */
-  readonly revision: number
   /** 0n if the key has none, or if it is unknown. */
   readonly lease: bigint
   /** The `performance.now()` until which the key lasts, if its read has reported that. */
@@ -118,15 +115,10 @@ interface SessionWrite {
  */
 type WriteOutcome = StoredVersion | null | 'refused' | 'gone'
 
-const versionOf = (entry: KeyValue): StoredVersion => ({
-  json: entry.text(),
-  modRevision: entry.modRevision,
-  revision: entry.revision,
-  lease: entry.lease,
-})
+const versionOf = (entry: KeyValue): StoredVersion => ({ json: entry.text(), modRevision: entry.modRevision, lease: entry.lease })
 
 const versionWritten = (json: string, { results: [put] }: TransactionResult): StoredVersion | null =>
-  put?.type === 'put' ? { json, modRevision: put.modRevision, revision: put.modRevision, lease: put.lease } : null
+  put?.type === 'put' ? { json, modRevision: put.modRevision, lease: put.lease } : null
 
 const sessionOf = ({ json }: StoredVersion): StoredSession => (JSON.parse(json) as StoredSession | null) ?? {}
 
@@ -303,8 +295,7 @@ export class Sessions {
       return versionWritten(json, await keys.transaction({ compare: [{ key, is: '>', lease: 0n }], success: [kept], failure }))
     }
     if (hasExpired(write)) return keys.delete(key).then(() => null)
-    const { revision } = await keys.put(key, json, { ttlMs: wanted.ttlMs })
-    return { json, modRevision: revision, revision, lease: 0n }
+    return { json, modRevision: (await keys.put(key, json, { ttlMs: wanted.ttlMs })).revision, lease: 0n }
   }
 
   /** Gives the key the wanted expiry, unless it has it. */
@@ -333,25 +324,14 @@ export class Sessions {
     const readLifetimeMs = this.lifetimeOf(sessionOf(read))
     for (;;) {
       const entry = await keys.get(id)
-      if (entry === null) return this.#restore(keys, write, read)
-      if (condition?.accepts(entry.json()) === false) return 'gone'
+      // A missing key may only have expired. But a logout after that leaves no trace, so the session stays ended.
+      if (entry === null || condition?.accepts(entry.json()) === false) return 'gone'
       const current = versionOf(entry)
       if (isShorter(this.lifetimeOf(sessionOf(current)), readLifetimeMs)) return read
       const keptEndMs = isShorter(wanted.lifetimeMs, readLifetimeMs) ? 0 : ((await endOf(keys, current)) ?? 0)
       if (this.#lasts(current, keptEndMs, write)) return read
       if (await this.#setEnd(keys, write, current, Math.max(keptEndMs, wanted.storedEndMs))) return read
     }
-  }
-
-  /** Stores a session again that has expired during its request. As in connect-redis, a save does that and a touch does not. */
-  async #restore(keys: Namespace, { id: key, wanted, movesDate }: SessionWrite, read: StoredVersion): Promise<WriteOutcome> {
-    if (!movesDate || this.#format.checksStoredExpiry) return 'gone'
-    if (!(await hasExpiredUnchanged(keys, key, read))) return 'gone'
-    // A `destroy` that was called meanwhile has found no key to delete, but has cancelled the pending write.
-    if (!this.isWriting(key)) return 'gone'
-    const json = withExpiry(read.json, wanted.storedExpiryMs)
-    const success = [{ type: 'put', key, value: json, ttlMs: toTtlMs(wanted.storedEndMs - performance.now()) }] as const
-    return versionWritten(json, await keys.transaction({ compare: [{ key, createRevision: 0 }], success }))
   }
 
   /** Returns the new version, or null if `version` is no longer the stored one. */

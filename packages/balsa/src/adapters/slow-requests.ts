@@ -6,7 +6,7 @@
  * `sessions/ann` is extended until 12:59, with its date unchanged. If the plugin saves at 12:04, it stores a new date, and she stays logged
  * in. If it does not, as with `rolling: false`, her session has ended at 12:00.
  *
- * express-session ignores the stored date, so its keys are never extended in advance (see expired-sessions.ts).
+ * express-session ignores the stored date, so its keys are never extended in advance: an abandoned request would prolong its session.
  */
 import type { Namespace } from '@balsa/kv'
 import { toTtlMs } from './adapter-store.js'

@@ -16,8 +16,6 @@ export interface AdapterLink extends StoreTiming {
   readonly closeTasks: Set<CloseTask>
   /** Undefined for a client. */
   readonly incarnation?: Incarnation | undefined
-  /** Whether a read at an earlier revision is known to hide a key that has expired since, and to show one that was deleted. */
-  readonly recordsExpiries?: () => boolean
 }
 
 /** A registered symbol, because an application's bundler may give the store and an adapter separate copies of this module. */

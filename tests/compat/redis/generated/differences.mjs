@@ -6,6 +6,7 @@ export const DIFFERENCES = {
   unchanged: ['adapters.md', "A request that changes nothing never undoes another request's save or logout."],
   saveAlone: ['adapters.md', "In Express, `save` alone does not change a session's expiry."],
   slowRequest: ['adapters.md', 'In Fastify, saves it, as with `rolling: true` | Is kept.'],
+  staysEnded: ['adapters.md', 'Stays ended, because it may have been logged out since. With `resave: true`, connect-redis stores it again'],
   belowZero: ['rate-limits.md', 'Giving a hit back never takes a count below zero.'],
   earlyRefusal: ['rate-limits.md', 'A client can be refused early'],
   approximate: ['rate-limits.md', 'Counts are approximate.'],

@@ -123,12 +123,13 @@ class SessionSite {
 
   async request({ instance, actions, ending }) {
     const leaving = new AbortController()
-    let results
+    let results, ended
     const handled = new Promise((resolve) => {
       this.#handlers.push(async (request, response) => {
         const closed = once(response.raw ?? response, 'close')
         try {
           results = await this.#act(request, actions)
+          ended = Object.assign(request, { isEnding: true })
           await ENDINGS[ending](response, leaving, this)
         } finally {
           resolve(closed)
@@ -138,6 +139,7 @@ class SessionSite {
     const response = await send(this.#servers[instance], '/', { headers: { cookie: this.#cookie }, signal: leaving.signal })
     await handled
     await this.#calls.ended()
+    if (ended) ended.isEnding = false
     const cookie = response?.headers['set-cookie']?.at(-1)
     this.#cookie = cookie?.split(';')[0] ?? this.#cookie
     // An error page has a stack trace. After a late error, Redis sends the last byte only if it wins a race.

@@ -119,6 +119,25 @@ function keepingExpiry(sessions) {
   })
 }
 
+/** Applies DIFFERENCES.staysEnded: the library's own save of an unchanged session needs its key. A site sets `isEnding` for that save. */
+function stayingEnded(sessions) {
+  const [set, createSession, known] = [sessions.set.bind(sessions), sessions.createSession.bind(sessions), new WeakMap()]
+  const contentOf = (session) => JSON.stringify({ ...session, cookie: session.cookie.originalMaxAge })
+  return Object.assign(sessions, {
+    createSession(request, stored) {
+      const session = createSession(request, stored)
+      known.set(session, contentOf(session))
+      return session
+    },
+    set(id, session, done) {
+      const isRenewal = session.req?.isEnding && known.get(session) === contentOf(session)
+      known.set(session, contentOf(session))
+      if (!isRenewal) return set(id, session, done)
+      return sessions.client.exists(`sess:${id}`).then((exists) => (exists ? set(id, session, done) : done(null)))
+    },
+  })
+}
+
 /** Adds the method that @fastify/session requires from 11.2. */
 function withCompareAndSet(sessions) {
   sessions.compareAndSet = async (id, generation, session, done) => {
@@ -139,7 +158,7 @@ export async function redisSide(load, endpoint) {
   const { RedisStore } = load('connect-redis')
   return {
     isQuick: true,
-    expressSessions: ({ disableTouch }) => keepingExpiry(new RedisStore({ client, disableTouch })),
+    expressSessions: ({ disableTouch }) => stayingEnded(keepingExpiry(new RedisStore({ client, disableTouch }))),
     fastifySessions: () => withCompareAndSet(new RedisStore({ client })),
     expressLimits: () => new (load('rate-limit-redis').RedisStore)({ sendCommand: (...command) => client.sendCommand(command) }),
     fastifyLimits: () => ({ redis: ioredis }),
