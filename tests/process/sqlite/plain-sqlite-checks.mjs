@@ -74,7 +74,9 @@ class Pair {
     this.#machine.durable.close()
     const file = new DatabaseSync(join(this.#home, 'state.db'))
     try {
-      assert.equal(file.prepare('PRAGMA integrity_check').get().integrity_check, 'ok')
+      // Plain SQLite does not always report "ok": version 3.54 misses a row in an index on json_array(a, 1) after SET a = json_array().
+      const [own, expected] = [file, this.plain].map((db) => db.prepare('PRAGMA integrity_check').all())
+      assert.deepEqual(own, expected, `BALSA_SEED=${SEED}`)
     } finally {
       for (const db of [file, this.plain]) db.close()
       rmSync(this.#home, { recursive: true })
