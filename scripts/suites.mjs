@@ -62,6 +62,7 @@ export const quickSuites = [
 export const fullSuites = [
   BUILD,
   { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '20'), VIRTUAL) },
+  { name: 'sim-commit', overlaps: true, run: program(script('sim', '--no-build', '--from-commit', '--seeds', '10'), VIRTUAL) },
   { name: 'explore', overlaps: true, run: program(script('explore', '--no-build'), VIRTUAL) },
   { name: 'lab-slow', overlaps: true, run: program(lab('--filter', SLOW_SCENARIOS.join(), '--skip', SOAK_SCENARIOS.join()), VIRTUAL) },
   { name: 'unit-virtual', overlaps: true, run: slowUnitTests(SLOW_TESTS.filter(hasVirtualTime), VIRTUAL.deadlineMs) },

@@ -1,4 +1,4 @@
-/** The named searches. docs/search.md gives their sizes. Each must catch its mutants, which shows that its bounds reach the rule it is for. */
+/** The named searches. Each must catch its mutants, which shows that its bounds reach the rule that it is for. */
 import type { Action } from './actions.js'
 import { type Bounds, DEFAULT_BOUNDS, LONG_PAUSE_MS, PLAIN, type Preparation, type SearchedOptions } from './bounds.js'
 

@@ -23,6 +23,7 @@ export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
 export const releasesSince = (/** @type {Release} */ first) => RELEASES.slice(RELEASES.indexOf(first))
 /** The releases for the long tests of running clusters. `BALSA_RELEASES=newest` leaves the older ones to the soak. */
 export const UPGRADED_RELEASES = process.env['BALSA_RELEASES'] === 'newest' ? RELEASES.slice(-1) : RELEASES
+export const commitOf = (/** @type {Release} */ release) => RELEASED[release].commit
 export const clusterVersionOf = (/** @type {Release} */ release) => RELEASED[release].clusterVersion
 /** The build cache. It is outside the checkout, so that clones share it, and per platform and Node.js ABI, because of a native module. */
 const CACHE = join(

@@ -1,6 +1,7 @@
 /**
  * Runs the same workloads on this build and on every release since 0.5.0, in virtual time. Whatever a release completes, this build must
  * complete, and not much more slowly. `BALSA_WORKLOAD` selects workloads by a part of their name, and `BALSA_SEED` varies them.
+ * Steady loads are also compared with 0.6.0, process by process: no call on another key may fail, or wait ten round trips longer.
  * `BALSA_BUILD=0.7.0` judges that release in place of this build.
  */
 import assert from 'node:assert/strict'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { LATEST_VERSION } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { copiedVersions, VERSION } from '../../scripts/version.mjs'
-import { clusterVersionOf, RELEASES } from '../release/released-build.mjs'
+import { clusterVersionOf, commitOf, RELEASES } from '../release/released-build.mjs'
 import { repositoryRoot } from './source.js'
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8')
@@ -16,6 +16,10 @@ it.each(copiedVersions())('$path names the version of package.json, as `npm run 
 it('the changelog has this version first, and then each release that tests/release builds', () => {
   const headings = [...read('CHANGELOG.md').matchAll(/^## (\S+)/gm)].map(([, version]) => version)
   expect(headings).toEqual([VERSION, ...RELEASES.toReversed()])
+})
+
+it.each(RELEASES)('the changelog names the commit of %s', (release) => {
+  expect(read('CHANGELOG.md')).toMatch(new RegExp(`^## ${release} \\([\\d-]+, commit ${commitOf(release)}\\)$`, 'm'))
 })
 
 it('docs/upgrading.md lists each cluster version with the release that introduced it', () => {

@@ -213,6 +213,20 @@ export const snapshots = [
     tests: ['packages/raft/src/core/paper-snapshots.test.ts'],
   },
   {
+    key: 'C15c',
+    title: 'the log is compacted while a restore blocks a follower, which then needs another snapshot',
+    patches: [['raft/core/snapshot-receiving', 'state.retention.mayLogGrow && mayBeRestoring', 'false && mayBeRestoring']],
+    swarm: [],
+    tests: ['packages/sim/src/swarm/blocking-restore.test.ts'],
+  },
+  {
+    key: 'C15d',
+    title: 'a follower that dies while it restores fills the leader’s disk',
+    patches: [['raft/core/snapshot-receiving', 'state.retention.mayLogGrow && mayBeRestoring', 'mayBeRestoring']],
+    swarm: [],
+    tests: ['packages/sim/src/swarm/blocking-restore.test.ts'],
+  },
+  {
     key: 'C16',
     title: 'proposals whose entries a snapshot replaced never settle',
     patches: [['raft/replica/driver', 'this.proposals.replacedBySnapshot(effects.restore.index);', '']],
