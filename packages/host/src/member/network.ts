@@ -158,8 +158,8 @@ export class MemberTransport extends TcpTransport {
     super.setPeers(members, removed)
   }
 
-  override send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void {
-    if (this.#state !== 'waiting') super.send(to, lane, message, version)
+  override send(to: MemberId, lane: Lane, message: Uint8Array, version?: number, isResponse?: boolean): void {
+    if (this.#state !== 'waiting') super.send(to, lane, message, version, isResponse)
   }
 
   override async close(): Promise<void> {

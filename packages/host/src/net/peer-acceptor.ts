@@ -18,8 +18,10 @@ import {
   type PeerRefusal,
   type RefusalCode,
   type Timer,
+  writeFrame,
 } from '@balsa/raft'
 import { encodeDialRequest, hasRule, mayRequestDial } from '@balsa/raft/internal'
+import { takeFrames, writer } from './frame-buffer.js'
 import type { PeerContext } from './peer-context.js'
 
 /** The most that an unauthenticated peer can make this member buffer. */
@@ -30,6 +32,8 @@ const PROGRESS_PONG_INTERVAL_MS = 1000
 const NOTHING = new Uint8Array(0)
 /** The most unsent bytes before a peer is disconnected. A pong is a few bytes, so such a peer is not reading its pongs at all. */
 const MAX_UNREAD_BYTES = 64 * 1024
+/** The most unsent bytes with which a response may leave this connection. The dialer accepts frames of twice this size. */
+const MAX_RESPONSE_BYTES = 1024
 
 export interface AcceptorHandlers {
   /** Returns null unless the caller may be a copy of the member that it names. The promise then gives the refusal, if any. */
@@ -61,6 +65,8 @@ export class PeerAcceptor {
   #version = 0
   #reversedBy: MemberId | null = null
   #ended = false
+  /** Whether the peer reads responses on this connection. Its first frame after the handshake decides that (handshake.ts). */
+  #readsResponses: boolean | null = null
   /** True while the handshake waits for a probe, or for the ID of the peer's data directory (its incarnation) to be recorded on disk. */
   #verifying = false
   /** When the last unsolicited pong was sent. */
@@ -106,6 +112,20 @@ export class PeerAcceptor {
     this.#socket.write(encodeFrame(encodeDialRequest(lane), crc32))
   }
 
+  /** Sends a response back to the peer. Returns false if the peer would not read it here, or has not been reading. */
+  respond(message: Uint8Array): boolean {
+    const socket = this.#socket
+    if (this.#readsResponses !== true || !socket.writable || socket.writableLength + message.length > MAX_RESPONSE_BYTES) return false
+    const { crc32, statistics } = this.#context
+    writer.reset()
+    writeFrame(writer, PeerFrame.message, message, crc32)
+    statistics.sent += 1
+    statistics.sentBytes += writer.length
+    statistics.writes += 1
+    socket.write(takeFrames())
+    return true
+  }
+
   destroy(): void {
     this.#ended = true
     this.#socket.destroy()
@@ -140,6 +160,7 @@ export class PeerAcceptor {
     while (!this.#ended && !this.#verifying) {
       const body = this.#decoder.next()
       if (body === null) break
+      if (this.#peer !== null) this.#readsResponses ??= this.#lane === 'control' && body[0] === PeerFrame.ping
       if (this.#peer === null) this.#receiveHello(body)
       else if (body[0] === PeerFrame.message) this.#receiveMessage(this.#peer, body)
       else if (body[0] === PeerFrame.ping && body.length === 1) pings += 1

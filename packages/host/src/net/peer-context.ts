@@ -103,6 +103,8 @@ export interface PeerContext {
   readonly statistics: TransportStatistics
   readonly onRoundTrip: ((peer: MemberId, ms: number) => void) | undefined
   readonly onForeignHello?: ((caller: Identity) => void) | undefined
+  /** Receives a response that has returned on the connection of an outgoing link. */
+  onResponse(from: MemberId, message: Uint8Array): void
   report(event: TransportEvent): void
   /** Registers a socket that close() must wait for. */
   track(socket: Socket): void

@@ -36,7 +36,7 @@ export class PeerLane {
   }
 
   /** The link on which to send. */
-  get link(): Pick<PeerLink, 'connecting' | 'enforceVersion' | 'flush' | 'send' | 'version'> {
+  get link(): Pick<PeerLink, 'connecting' | 'enforceVersion' | 'flush' | 'mayBeBypassed' | 'send' | 'version'> {
     return this.#requested ?? this.#dialing
   }
 

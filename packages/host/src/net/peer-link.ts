@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net'
 import {
   BalsaError,
-  ByteWriter,
   commonVersion,
   decodePeerHandshake,
   encodeFrame,
   encodeHello,
   formatId,
+  FRAME_HEADER_BYTES,
   FrameDecoder,
   frameHead,
   type Lane,
@@ -23,12 +23,13 @@ import {
 } from '@balsa/raft'
 import { decodeDialRequest, mayRequestDial } from '@balsa/raft/internal'
 import { type HostPort, parseAddress } from './address.js'
+import { takeFrames, writer } from './frame-buffer.js'
 import { FRAME_OVERHEAD_BYTES, MessageQueue } from './message-queue.js'
 import type { PeerContext } from './peer-context.js'
 import { socketFailure } from './socket-failure.js'
 import type { ConnectTarget } from './sockets.js'
 
-/** The size limit for the accepting side's frames: a welcome, a refusal with two short texts, pongs and dial requests. */
+/** The size limit for the accepting side's frames: a welcome, a refusal with two short texts, pongs, dial requests and responses. */
 const MAX_ANSWER_BYTES = 2048
 /** Messages up to this size are copied into one buffer, which is cheaper to send than several. Larger ones are sent without a copy. */
 const COPY_LIMIT_BYTES = 32 * 1024
@@ -51,17 +52,6 @@ type Retry = 'soon' | 'late'
 
 /** After this many consecutive malformed responses, the listener is probably not a member, so the long backoff applies. */
 const MALFORMED_BEFORE_SLOW_RETRY = 3
-
-/** One frame buffer for all links. Sharing is safe because a batch is encoded synchronously. */
-const writer = new ByteWriter()
-
-/** Returns a copy of the writer's frames and empties it. A small copy comes from Node's buffer pool, so a heartbeat allocates nothing. */
-function takeFrames(): Buffer {
-  const frames = Buffer.allocUnsafe(writer.length)
-  frames.set(writer.view())
-  writer.reset()
-  return frames
-}
 
 export interface LinkHandlers {
   onUp(up: boolean): void
@@ -163,6 +153,16 @@ export class PeerLink {
     this.#queuedVersion = Math.max(this.#queuedVersion, version)
     if (this.#state === 'idle') this.#dial()
     else if (this.#state === 'open') this.#scheduleFlush()
+  }
+
+  /**
+   * Whether a response may take the peer's connection instead of this link. That needs a pong for a ping of the last second. Otherwise the
+   * response travels here and takes the next ping along, so a link that is dead or refused cannot hide behind the other connection: a
+   * leader would keep counting a follower from which nothing else arrives. A response also joins a write that is due anyway.
+   */
+  mayBeBypassed(version: number): boolean {
+    if (this.#state !== 'open' || version > this.#version || this.#queue.length > 0) return false
+    return !this.#pingInFlight && this.#context.clock.now() - this.#pingedAtMs < PING_INTERVAL_MS
   }
 
   /** Ends the backoff early, because the peer has just connected to this member and so is alive. */
@@ -297,8 +297,9 @@ export class PeerLink {
       for (let body = decoder.next(); body !== null; body = decoder.next()) {
         const requested = mayRequestDial(this.#version) ? decodeDialRequest(body) : null
         if (requested !== null) this.#receiveDialRequest(requested)
-        else if (this.#state === 'open') this.#receivePong(body)
-        else this.#receiveAnswer(body)
+        else if (this.#state !== 'open') this.#receiveAnswer(body)
+        else if (body[0] === PeerFrame.message && this.#readsResponses) this.#receiveResponse(body)
+        else this.#receivePong(body)
         // Stop if handling the frame has closed this connection.
         if (this.#decoder !== decoder) return
       }
@@ -309,6 +310,18 @@ export class PeerLink {
       this.#context.report({ type: 'malformed', direction: 'outgoing', peer: this.#peer, remote: this.#address, error })
       this.#fail(error.message, late ? 'late' : 'soon')
     }
+  }
+
+  /** Whether this connection has begun with the ping that allows the peer to send responses back. */
+  get #readsResponses(): boolean {
+    return this.#lane === 'control' && this.#pingedAtMs !== Number.NEGATIVE_INFINITY
+  }
+
+  #receiveResponse(body: Uint8Array): void {
+    const { statistics } = this.#context
+    statistics.received += 1
+    statistics.receivedBytes += body.length + FRAME_HEADER_BYTES
+    this.#context.onResponse(this.#peer, body.subarray(1))
   }
 
   /** Ignores the request if this side has not dialed either, and so knows no address at which the peer responds. */
@@ -453,6 +466,8 @@ export class PeerLink {
   #writeBatch(socket: Socket): void {
     const { crc32, statistics } = this.#context
     writer.reset()
+    // A ping before the connection's first message tells the peer that it may send responses back (handshake.ts).
+    if (this.#lane === 'control' && this.#pingIsDue()) writeFrame(writer, PeerFrame.ping, NOTHING, crc32)
     const chunks: Uint8Array[] = []
     let bytes = 0
     while (bytes < MAX_BATCH_BYTES) {
@@ -467,7 +482,7 @@ export class PeerLink {
         chunks.push(frameHead(PeerFrame.message, message, crc32), message)
       }
     }
-    if (this.#pingIsDue()) writeFrame(writer, PeerFrame.ping, NOTHING, crc32)
+    if (this.#lane !== 'control' && this.#pingIsDue()) writeFrame(writer, PeerFrame.ping, NOTHING, crc32)
     if (writer.length > 0) chunks.push(takeFrames())
     statistics.sentBytes += bytes
     statistics.writes += 1

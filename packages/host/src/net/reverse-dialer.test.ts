@@ -55,6 +55,20 @@ describe('a member that cannot dial its peer', () => {
     expect(a.events.filter(({ type }) => type !== 'disconnected')).toEqual([])
   })
 
+  it('exchanges heartbeats and responses in both roles', async () => {
+    const { a, b } = await pair()
+    await until(() => b.transport.peerVersion(one) !== null && a.transport.peerVersion(two) !== null, 'the links')
+    for (let round = 1; round <= 5; round++) {
+      for (const isResponse of [false, true]) {
+        const count = a.received.length + 1
+        a.transport.send(two, 'control', Uint8Array.of(round), undefined, isResponse)
+        b.transport.send(one, 'control', Uint8Array.of(round), undefined, isResponse)
+        await until(() => a.received.length === count && b.received.length === count, `round ${round}`)
+      }
+    }
+    expect([...a.events, ...b.events].filter(({ type }) => type === 'malformed')).toEqual([])
+  })
+
   it('gets a new connection after its peer has dropped the first', async () => {
     const { a, b } = await pair()
     await until(() => b.transport.peerVersion(one) !== null, 'the link')

@@ -107,8 +107,9 @@ const LARGEST_ID = 2 ** 48
 export const randomId = (random: Random): number => 1 + Math.floor(random.next() * LARGEST_ID)
 
 /**
- * Carries messages between members over TCP. A member dials one connection per peer and lane for sending, and receives only on incoming
- * connections. Each lane therefore has its own flow control, and heartbeats never queue behind bulk data.
+ * Carries messages between members over TCP. A member dials one connection per peer and lane for sending, and receives on incoming
+ * connections. Each lane therefore has its own flow control, and heartbeats never queue behind bulk data. Only a heartbeat's response
+ * travels the other way: it then also carries TCP's acknowledgement of the heartbeat, which halves the packets of a ReadIndex round.
  *
  * Two members can talk if either can dial the other: the one that cannot asks the other to open its connections for it (handshake.ts).
  */
@@ -164,6 +165,7 @@ export class TcpTransport implements Transport {
       onForeignHello: options.onForeignHello,
       resolver: options.resolver ?? new Resolver(clock),
       statistics: this.#statistics,
+      onResponse: (from, message) => this.#handlers?.onMessage(from, message),
       report: (event) => {
         onEvent?.(event)
         if (event.type === 'disconnected') this.#dropUnlisted(event.peer)
@@ -296,10 +298,17 @@ export class TcpTransport implements Transport {
     return agreed < this.#context.versions.max ? Math.min(agreed, announced) : announced
   }
 
-  send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
+  send(to: MemberId, lane: Lane, message: Uint8Array, version = 1, isResponse = false): void {
     const link = this.#peers.get(to)?.lanes.get(lane)?.link
     if (link === undefined) this.#statistics.dropped += 1
-    else link.send(message, version)
+    else if (!isResponse || !link.mayBeBypassed(version) || !this.#respond(to, lane, message)) link.send(message, version)
+  }
+
+  /** Sends a response on the peer's own connection in this lane, and returns whether that was possible. */
+  #respond(to: MemberId, lane: Lane, message: Uint8Array): boolean {
+    for (const connection of this.#accepted)
+      if (connection.peer === to && connection.lane === lane && connection.respond(message)) return true
+    return false
   }
 
   flush(): void {

@@ -41,8 +41,11 @@ export interface Transport {
   /**
    * Queues one message. Dropped when the peer is unknown, its queue is full, or it does not support cluster `version` (default 1). The
    * bytes must not change afterwards.
+   *
+   * `isResponse` marks the response to a heartbeat. A transport may ignore that, or return the message on the connection that brought the
+   * heartbeat. It may then arrive out of order within its lane.
    */
-  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void
+  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number, isResponse?: boolean): void
   /**
    * Sets the cluster versions of this member: it announces `max`, and disconnects and refuses peers that announce less than `min`. Called
    * before `setPeers` and `start`, and again whenever `min` rises.

@@ -124,8 +124,8 @@ export class GuardedTransport implements Transport {
     this.#identity = identity
   }
 
-  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void {
-    this.#inner.send(to, lane, message, version)
+  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number, isResponse?: boolean): void {
+    this.#inner.send(to, lane, message, version, isResponse)
     if (this.#reportPause === null) this.#report()
   }
 

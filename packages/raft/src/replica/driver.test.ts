@@ -21,7 +21,7 @@ class TestTransport implements Transport {
   flush?: () => void
   handlers: TransportHandlers | null = null
   peers: readonly Member[] = []
-  sent: { to: MemberId; lane: Lane; bytes: Uint8Array }[] = []
+  sent: { to: MemberId; lane: Lane; bytes: Uint8Array; isResponse: boolean }[] = []
   closed = false
   async start(handlers: TransportHandlers): Promise<void> {
     this.handlers = handlers
@@ -29,8 +29,8 @@ class TestTransport implements Transport {
   setPeers(members: readonly Member[]): void {
     this.peers = members
   }
-  send(to: MemberId, lane: Lane, bytes: Uint8Array): void {
-    this.sent.push({ to, lane, bytes })
+  send(to: MemberId, lane: Lane, bytes: Uint8Array, _version?: number, isResponse = false): void {
+    this.sent.push({ to, lane, bytes, isResponse })
   }
   async close(): Promise<void> {
     this.closed = true
@@ -177,6 +177,15 @@ describe('one iteration of the driver', () => {
     expect(kinds()).toEqual(['message', 'message'])
     await clock.advanceAsync(1)
     expect(kinds()).toEqual(['message', 'message', 'tick'])
+  })
+
+  it("marks a heartbeat's response as a response", async () => {
+    const { from, to, term } = heartbeat(1, 2)
+    const response: Message = { type: 'heartbeatResponse', from, to, term, round: 0, stamp: 0, health: 'healthy' }
+    core.script.push({ messages: [heartbeat(1, 2), response] })
+    deliver(2, encodeMessage(heartbeat()))
+    await turn()
+    expect(transport.sent.map(({ isResponse }) => isResponse)).toEqual([false, true])
   })
 
   it('sends each message in its lane without waiting for the disk', async () => {

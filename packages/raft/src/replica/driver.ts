@@ -418,7 +418,8 @@ export class Driver<Result> {
     this.forwardReceiver.flush()
     // Send before persisting, so that the leader replicates in parallel with its own write (thesis, section 10.2.1).
     for (const message of effects.messages) {
-      this.#transport.send(message.to, laneOf(message), encodeMessage(forPeer(message, this.#transport, this.#options.versions.max)))
+      const bytes = encodeMessage(forPeer(message, this.#transport, this.#options.versions.max))
+      this.#transport.send(message.to, laneOf(message), bytes, undefined, message.type === 'heartbeatResponse')
       if (message.type === 'installSnapshot') this.#sender.sent(message)
     }
     const persisted = effects.persist === null ? null : this.#persist(effects.persist)

@@ -1,7 +1,10 @@
 /**
  * The handshake between members. Both sides send {@link PEER_MAGIC} and then frames. The dialer's first frame is a hello. The acceptor
  * responds with a welcome, or with a refusal that gives both sides' values and ends the connection. A connection carries the messages of
- * one lane, from the dialer to the acceptor only.
+ * one lane, from the dialer to the acceptor.
+ *
+ * If the dialer's first frame after the handshake is a ping, the acceptor may also send responses back on that connection. Releases up to
+ * 0.8.0 would close it on such a message. They always send a message before their first ping, and accept a ping at any time.
  *
  * A member that cannot dial a peer sends a dial request, back along the control connection that the peer has opened. The peer opens another
  * connection, and sends the magic and a reverse hello. Then the two swap roles: the member that asked starts the usual handshake on it.

@@ -101,6 +101,19 @@ async function copiesSentBytes(fixture: TransportFixture): Promise<void> {
   demandBytes(kept, numbered(5, 100), 'the bytes of the sender after the receiver changed its own')
 }
 
+async function deliversResponses(fixture: TransportFixture): Promise<void> {
+  const { a, b, first, second } = await pair(fixture)
+  const sizes = [10, 10, 10, 0, 10, 4096, 10]
+  for (const [number, size] of sizes.entries()) {
+    a.send(two, 'control', numbered(number, 10))
+    await fixture.until(() => second.messages.length > number, `request ${number}`)
+    b.send(one, 'control', numbered(number, size), undefined, true)
+    await fixture.until(() => first.messages.length > number, `response ${number}`)
+    demand(first.messages[number]?.from === two, `response ${number} has the wrong sender`)
+    demandBytes(first.messages[number]?.bytes, numbered(number, size), `response ${number}`)
+  }
+}
+
 async function dropsUnknownPeers(fixture: TransportFixture): Promise<void> {
   const { a, second } = await pair(fixture)
   a.send(three, 'control', numbered(1, 10))
@@ -204,6 +217,7 @@ const CASES: readonly (readonly [string, (fixture: TransportFixture) => Promise<
   ['delivers messages of every size, empty and big ones too', deliversEverySize],
   ['carries every lane, each in order', usesEveryLane],
   ['gives the receiver its own copy of the bytes', copiesSentBytes],
+  ['delivers messages that are marked as responses', deliversResponses],
   ['drops messages to unknown peers and to itself silently', dropsUnknownPeers],
   ['never throws for a peer that cannot be reached', toleratesDeadPeers],
   ['never throws for an invalid address', ignoresBadAddresses],

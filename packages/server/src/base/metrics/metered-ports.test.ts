@@ -32,8 +32,8 @@ describe('MeteredTransport', () => {
     const onMessage = vi.fn()
     await transport.start({ onMessage })
     const heartbeat = Uint8Array.of(MESSAGE_TYPES.indexOf('heartbeat'), 1, 2)
-    transport.send(PEER, 'control', heartbeat, 2)
-    expect(inner.send).toHaveBeenCalledWith(PEER, 'control', heartbeat, 2)
+    transport.send(PEER, 'control', heartbeat, 2, true)
+    expect(inner.send).toHaveBeenCalledWith(PEER, 'control', heartbeat, 2, true)
     expect(metrics.messagesSent.get({ type: 'heartbeat', lane: 'control' })).toBe(1)
     expect(metrics.bytesSent.get({ type: 'heartbeat', lane: 'control' })).toBe(3)
     const received = handlers as TransportHandlers | null

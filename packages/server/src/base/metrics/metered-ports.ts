@@ -71,13 +71,13 @@ export class MeteredTransport implements Transport {
     return this.#inner.peerVersion?.(peer) ?? null
   }
 
-  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number): void {
+  send(to: MemberId, lane: Lane, message: Uint8Array, version?: number, isResponse?: boolean): void {
     const labels = { type: typeOf(message), lane }
     this.#metrics.messagesSent.increment(labels)
     this.#metrics.bytesSent.increment(labels, message.length)
     this.#metrics.peers.of(to).sentBytes += message.length
     this.#lateHeartbeats?.sent(to, labels.type)
-    this.#inner.send(to, lane, message, version)
+    this.#inner.send(to, lane, message, version, isResponse)
   }
 
   flush(): void {
