@@ -1,4 +1,5 @@
 import { existsSync, statSync } from 'node:fs'
+import { compileFunction } from 'node:vm'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
 import { NodeClock } from '@balsa/host'
@@ -79,6 +80,17 @@ async function startWorker(port: MessagePort): Promise<Worker | string> {
   return worker.once('online', () => starting.delete(worker)).once('exit', () => starting.delete(worker))
 }
 
+/** Runs the member without a worker. `source` is the worker's kept code: a deploy that deletes the working directory often deletes Balsa too. */
+async function serveOnThisThread(port: MessagePort, source: string | null | undefined): Promise<void> {
+  if (typeof source !== 'string') return (await import('./serve-member.js')).serveMember(port)
+  // The code takes its port from `workerData`.
+  const load = (name: string): unknown => {
+    const builtin = process.getBuiltinModule(name)
+    return name === 'node:worker_threads' ? { ...builtin, workerData: port } : builtin
+  }
+  Reflect.apply(compileFunction(source, ['exports', 'require', '__filename']), undefined, [{}, load, process.execPath])
+}
+
 /** Speaks the native protocol to a member on this machine. */
 export function localChannel(clock: Clock, dial: (handlers: ConnectionHandlers) => Connection): LocalChannel {
   return new ServerConnection({
@@ -124,7 +136,7 @@ export class MemberThread implements MemberHandle {
     const started = useWorker ? await startWorker(remote) : null
     if (typeof started === 'string') context.warn(started)
     const worker = typeof started === 'string' ? null : started
-    if (worker === null) (await import('./serve-member.js')).serveMember(remote)
+    if (worker === null) await serveOnThisThread(remote, started === NO_WORKING_DIRECTORY ? kept?.source : null)
     const thread = new MemberThread(control, worker, context)
     const abort = (): void => thread.#send({ type: 'abort' })
     if (context.signal.aborted) abort()
