@@ -49,7 +49,7 @@ export interface DurableStorageOptions {
    * of 0, peers cannot detect a replaced directory, and a client could forge a batch header inside a command.
    */
   readonly incarnation?: number
-  /** Length of a segment file. Default 16 MiB, at least 4 KiB. May differ from run to run. */
+  /** Length of a segment file, at least 4 KiB. May differ from run to run. By default a new log's segments grow from 64 KiB to 16 MiB. */
   readonly segmentBytes?: number
   /** The bytes of recent entries that recovery keeps for `takeTail`. Default 8 MiB. Afterwards only unsynced entries are cached. */
   readonly cacheBytes?: number
@@ -121,11 +121,13 @@ export class DurableStorage implements Storage {
     const log = await recoverLog({ ...files, cacheBytes, snapshot: snapshots.latest }, logNames)
     await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
+    if (log === null && options.segmentBytes === undefined) await spares.startSmall()
     const opened = log === null ? await createLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest, logNames)
     // Remove other stores only now that the current one has been verified.
     if (!isNew) await clearOtherHomes(fileSystem, given.directory, home)
     if (isNew) await writeIdentity(fileSystem, directory, { ...identity, incarnation, home: 0 }, crc32)
     const { writer, state } = opened
+    if (log !== null) await spares.resumeGrowth(writer.segments.at(-1)?.capacity ?? segmentBytes)
     const newState = (meta: SnapshotMeta, hardState: LogHead['hardState']): LogState => new LogState(headAt(meta, hardState))
     const hooks = { install: (meta: SnapshotMeta) => snapshots.install(meta), latest: () => snapshots.latest }
     const wal = new Wal(writer, state, hooks, newState)

@@ -107,6 +107,8 @@ export class SegmentWriter {
   #nextSequence: number
   #tail: MutableTail
   #hasSafeNames: boolean
+  /** Whether a snapshot has replaced the log since it was opened. */
+  #isReplaced = false
 
   private constructor(options: WriterOptions, place: WriterPlace) {
     this.#options = options
@@ -335,6 +337,7 @@ export class SegmentWriter {
     this.#segments.push(info)
     this.#tail = { lastIndex: head.lastIndex, lastTerm: head.lastTerm, timeMs: head.timeMs, hardState: head.hardState }
     if (head.origin === HeadOrigin.installed) this.positions.clear()
+    this.#isReplaced ||= head.origin === HeadOrigin.installed
     this.#nextBatch = firstBatch + start.batches.length
     this.#nextSequence = start.nextSequence
     for (const { record, offset } of start.places) this.#count(record, segment, offset)
@@ -357,11 +360,15 @@ export class SegmentWriter {
   /**
    * Retires the segments whose entries are all below `firstIndex` or replaced. A durable snapshot must cover them. The newest segment
    * that began below `firstIndex` is kept, because recovery reads the log from there.
+   *
+   * A new log's small segments stay until its first whole one is retired, because a damaged state can be rebuilt from a complete log.
    */
   async compact(firstIndex: LogIndex): Promise<void> {
     const { fileSystem, directory, segmentBytes, spares } = this.#options
     const retired: string[] = []
     const keepFrom = this.#segments.findLast((segment) => segment.headLastIndex < firstIndex)?.number ?? 0
+    const isYoung = this.#segments[0]?.number === 1 && !this.#isReplaced
+    if (isYoung && this.#segments.every(({ number, capacity }) => number >= keepFrom || spares.isSmall(capacity))) return
     this.positions.dropSegmentsBelow(keepFrom)
     for (;;) {
       const oldest = this.#segments[0]
@@ -383,7 +390,7 @@ export class SegmentWriter {
 
   async close(): Promise<void> {
     const active = this.#active
-    await this.#options.spares.idle()
+    await this.#options.spares.close()
     if (active === null) return
     this.#active = null
     await active.handle.close()

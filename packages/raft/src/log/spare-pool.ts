@@ -1,6 +1,10 @@
 /**
  * Preallocates segment files, named `spare-<number>.tmp`. Overwriting zeros or an old segment makes an fsync about twice as fast as growing
  * the file (measured on ext4).
+ *
+ * A whole segment takes 64 fsyncs to create, so a new log begins with smaller ones. But a segment's unused part is also what keeps a member
+ * working when its disk fills. So while the segments are small, a placeholder file holds the space of a whole one. The placeholder is
+ * written but not synced. It becomes the first whole segment, earlier than planned if the disk is full, or is deleted when the log closes.
  */
 import { BalsaError, messageOf } from '../base/errors.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
@@ -22,6 +26,8 @@ const ZEROS = new Uint8Array(16 * 1024)
 const MAX_SPARES = 4
 /** The room for new records in a segment that recovery creates on a full disk. It suffices for elections, and so for reads. */
 const RECOVERY_ROOM_BYTES = 64 * 1024
+/** The sizes of a growing log's first segments. The first holds about 120 sequential writes. */
+const SMALL_SEGMENT_BYTES: readonly number[] = [64 * 1024, 1024 * 1024]
 
 interface Spare {
   readonly handle: FileHandle
@@ -37,6 +43,10 @@ export class SparePool {
   readonly #directory: string
   readonly #segmentBytes: number
   #ready: string[] = []
+  /** The sizes of the small segments that are still to be created. */
+  #smallSizes: number[] = []
+  #readySmall: Omit<Spare, 'handle'> | null = null
+  #placeholder: string | null = null
   #nextNumber = 1
   /** After a failure, probably on a full disk, it stays set until `take`. Each further try would briefly take the free space. */
   #preparing: Promise<void> | null = null
@@ -68,6 +78,40 @@ export class SparePool {
     }
   }
 
+  /** Makes a new log begin with small segments. Like `take`, it needs the space of a whole one. */
+  async startSmall(): Promise<void> {
+    await (this.#space?.retry(() => this.#holdPlaceholder()) ?? this.#holdPlaceholder())
+    this.#smallSizes = [...SMALL_SEGMENT_BYTES]
+  }
+
+  /** Continues the growth of a recovered log whose newest segment has `capacity`. The log opens even if the placeholder does not fit. */
+  async resumeGrowth(capacity: number): Promise<void> {
+    if (!this.isSmall(capacity)) return
+    this.#smallSizes = SMALL_SEGMENT_BYTES.filter((bytes) => bytes > capacity)
+    await this.#holdPlaceholder().catch((error: unknown) => {
+      if (!isDiskFull(error)) throw error
+    })
+  }
+
+  /** Whether a segment of this size is one of a growing log's first ones. */
+  isSmall(capacity: number): boolean {
+    return SMALL_SEGMENT_BYTES.includes(capacity) && SMALL_SEGMENT_BYTES.every((bytes) => bytes < this.#segmentBytes)
+  }
+
+  async #holdPlaceholder(): Promise<void> {
+    const path = this.#newPath()
+    const handle = await this.#nonWaiting.open(path, 'create')
+    await this.#removeOnFailure(handle, path, async () => {
+      for (let position = 0; position < this.#segmentBytes; position += ZEROS.length) handle.write(position, ZEROS)
+    })
+    await handle.close()
+    this.#placeholder = path
+  }
+
+  get #nonWaiting(): FileSystem {
+    return this.#space?.nonWaiting ?? this.#fileSystem
+  }
+
   /**
    * Renames a retired segment to a spare. The spare is not reused until `recycled` is called: before the rename is durable, a crash could
    * bring back the old name with new contents.
@@ -85,11 +129,12 @@ export class SparePool {
 
   /** Starts creating a spare in the background if none is ready. After a failure, only `take` retries and reports the error. */
   prepare(): void {
-    if (this.#preparing !== null || this.#ready.length > 0) return
-    this.#preparing = this.#create(this.#segmentBytes)
-      .then(async ({ handle, path }) => {
+    if (this.#preparing !== null || this.#ready.length > 0 || this.#readySmall !== null) return
+    this.#preparing = this.#createNext(0)
+      .then(async ({ handle, path, capacity }) => {
         await handle.close()
-        this.#ready.push(path)
+        if (capacity === this.#segmentBytes) this.#ready.push(path)
+        else this.#readySmall = { path, capacity }
         this.#preparing = null
       })
       .catch(() => undefined)
@@ -98,6 +143,14 @@ export class SparePool {
   /** Resolves when no spare is being created. */
   async idle(): Promise<void> {
     await this.#preparing
+  }
+
+  /** Deletes the placeholder. If that fails, the next startup removes it. */
+  async close(): Promise<void> {
+    await this.idle()
+    const path = this.#placeholder
+    this.#placeholder = null
+    if (path !== null) await this.#nonWaiting.remove(path).catch(() => undefined)
   }
 
   /** Returns an open, preallocated file of at least `bytes`. Its contents are durable, but its name need not be. */
@@ -122,21 +175,61 @@ export class SparePool {
     if (bytes > this.#segmentBytes) return this.#create(bytes)
     await this.#preparing
     this.#preparing = null
+    const small = this.#readySmall
+    this.#readySmall = null
+    if (small !== null) {
+      if (small.capacity >= bytes) return { ...small, handle: await this.#fileSystem.open(small.path, 'readwrite') }
+      await this.#fileSystem.remove(small.path)
+    }
     const path = this.#ready.shift()
-    if (path === undefined) return this.#create(this.#segmentBytes)
+    if (path === undefined) return this.#createNext(bytes)
     return { handle: await this.#fileSystem.open(path, 'readwrite'), path, capacity: this.#segmentBytes }
   }
 
-  async #create(bytes: number, fileSystem = (this.#space?.givesWay && this.#space.nonWaiting) || this.#fileSystem): Promise<Spare> {
+  /** Creates the next small segment that holds `bytes`. If there is none, or it does not fit on the disk, it creates a whole one. */
+  async #createNext(bytes: number): Promise<Spare> {
+    const smallBytes = this.#smallSizes.find((size) => size >= bytes)
+    if (smallBytes !== undefined) {
+      try {
+        const spare = await this.#create(smallBytes, this.#nonWaiting)
+        this.#smallSizes = this.#smallSizes.filter((size) => size > smallBytes)
+        return spare
+      } catch (error) {
+        // Without a placeholder, a whole segment would not fit either. `take` retries the small one.
+        if (!isDiskFull(error) || this.#placeholder === null) throw error
+      }
+    }
+    this.#smallSizes = []
+    const path = this.#placeholder
+    this.#placeholder = null
+    if (path === null || !(await this.#fileSystem.exists(path))) return this.#create(this.#segmentBytes)
+    // Write the zeros again: the kernel may have failed to write the placeholder's pages back, and then treats them as clean.
+    return this.#fill(await this.#spareFileSystem.open(path, 'readwrite'), path, this.#segmentBytes)
+  }
+
+  get #spareFileSystem(): FileSystem {
+    return this.#space?.givesWay === true ? this.#nonWaiting : this.#fileSystem
+  }
+
+  async #create(bytes: number, fileSystem = this.#spareFileSystem): Promise<Spare> {
     const path = this.#newPath()
-    const handle = await fileSystem.open(path, 'create')
-    try {
+    return this.#fill(await fileSystem.open(path, 'create'), path, bytes)
+  }
+
+  async #fill(handle: FileHandle, path: string, bytes: number): Promise<Spare> {
+    await this.#removeOnFailure(handle, path, async () => {
       for (let position = 0; position < bytes; ) {
         handle.write(position, ZEROS.subarray(0, Math.min(ZEROS.length, bytes - position)))
         position += ZEROS.length
         if (position % SYNCED_BYTES === 0 || position >= bytes) await syncOrFail(handle)
       }
-      return { handle, path, capacity: bytes }
+    })
+    return { handle, path, capacity: bytes }
+  }
+
+  async #removeOnFailure(handle: FileHandle, path: string, write: () => Promise<void>): Promise<void> {
+    try {
+      await write()
     } catch (error) {
       await handle.close()
       // Ignore a failed removal, so that the original error is reported. The next startup removes the file.
