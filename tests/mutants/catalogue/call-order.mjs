@@ -51,9 +51,9 @@ export const callOrder = [
   },
   {
     key: 'OR8',
-    title: 'a write that is sent early overtakes a watch that has not started',
-    patches: [[ORDER, ' ?? itemBefore(this.#watches, write) ?? ', ' ?? ']],
-    tests: CALL_ORDER,
+    title: 'a write overtakes a watch that has not started',
+    patches: [[ORDER, 'const watch = itemBefore(this.#watches, ticket)', 'const watch = undefined']],
+    tests: ['packages/kv/src/store/watch-start.test.ts'],
   },
   {
     key: 'OR9',

@@ -34,6 +34,12 @@ describe('a read', () => {
     expect(await roundTrips(...writes, ...affected, ...free, store.put('a/1', ''))).toEqual([1, 1, 1, 2, 2, 2, 2, 1, 1, 1, 1, 1])
   })
 
+  it('waits for the revocation of any lease', async () => {
+    const { store, clock, roundTrips } = await setup()
+    const { id } = await clock.settled(store.grantLease(60_000))
+    expect(await roundTrips(store.revokeLease(id), store.get('k'))).toEqual([1, 2])
+  })
+
   it('of more keys than one request holds sees an update of the last key', async () => {
     const { store, clock } = await setup()
     const keys = Array.from({ length: 300 }, (_, at) => `k${at}`)
@@ -142,6 +148,15 @@ describe('updates and plain writes in turn', () => {
     expect([await read('a'), await read('b'), await read('log')]).toEqual(['-uwuwuw', 'uwuwuw', 'ababab'])
   })
 
+  it('keep a transaction behind the updates of all its keys, if only one of them must be repeated', async () => {
+    const { store, rival, clock, read } = await setup()
+    const add = (key: string) => store.update(key, (entry) => `${entry?.text() ?? ''}u`)
+    clock.setTimer(1.5 * ROUND_TRIP_MS, () => void rival.put('b', '-'))
+    const both = () => store.transaction({ success: ['a', 'b'].map((key) => ({ type: 'append', key, value: 'w' })) })
+    await clock.settled(Promise.all([add('b'), add('a'), both(), add('a')]))
+    expect([await read('a'), await read('b')]).toEqual(['uwu', '-uw'])
+  })
+
   it('go on behind an update that fails, and without a write that is aborted', async () => {
     const { store, clock, read } = await setup()
     const abort = new AbortController()
@@ -170,6 +185,13 @@ describe('updates and plain writes in turn', () => {
     )
     expect([entry?.text(), entry?.modRevision]).toEqual(['b', revision])
   })
+})
+
+it('an update waits for a held transaction that compares its key', async () => {
+  const { store, clock } = await setup()
+  const ifMissing = () => store.transaction({ compare: [{ key: 'k', version: 0 }], success: [{ type: 'put', key: 'a', value: '' }] })
+  const [, { succeeded }] = await clock.settled(Promise.all([store.update('a', () => ''), ifMissing(), store.update('k', () => '')]))
+  expect(succeeded).toBe(true)
 })
 
 it("an update waits for the revocation of its key's lease, and for no other", async () => {

@@ -86,6 +86,17 @@ describe('while an update keeps losing', () => {
     expect([await text('leased'), await text('late'), (await updated)?.lease]).toEqual(['new', 'new', lease])
   })
 
+  it('a revocation stays ahead on a key that a stuck write attaches to its lease', async () => {
+    const { store, clock, contend, text } = await setup()
+    const { id: lease } = await clock.settled(store.grantLease(60_000))
+    await clock.settled(store.put('k', '', { lease }))
+    contend('k')
+    contend('j', 200)
+    const calls = [store.update('k', add('a')), store.update('j', add('a')), store.put('j', 'old', { lease }), store.revokeLease(lease)]
+    await clock.settled(Promise.all([...calls, store.append('j', 'new')]))
+    expect(await text('j')).toBe('new')
+  })
+
   it('a lock is released after a stuck write with its fence', async () => {
     const { store, clock, contend, text } = await setup()
     const held = await clock.settled(store.lock('printer'))
