@@ -184,14 +184,14 @@ it('a new leader honours a reservation, and ends it in time', async () => {
   expect([waitedMs > 100, waitedMs < MAX_RESERVATION_MS]).toEqual([true, true])
 })
 
-it('an update that times out while it waits for a reservation had no effect, and says why', async () => {
-  const { cluster, leader, open, abandonReservation } = await setup()
+it('updates with a short deadline yield for only half of it, and then succeed', async () => {
+  const { cluster, leader, open, timed, abandonReservation } = await setup()
   const near = await open(leader, 0)
   await abandonReservation()
-  await expect(cluster.run(near.json.update('k', () => expect.unreachable(), { deadlineMs: 100 }))).rejects.toMatchObject({
-    code: 'DEADLINE',
-    message: expect.stringContaining('lost to other writers'),
-  })
+  const waitedMs = await cluster.run(timed(near.json.update('k', addOne, { deadlineMs: 80 })))
+  expect(waitedMs).toBeGreaterThanOrEqual(40)
+  const behind = [near.json.update('k', addOne), near.json.updateMany(['k', 'l'], ([k]) => [addOne(k), 1], { deadlineMs: 80 })]
+  expect(await cluster.run(timed(Promise.all(behind)))).toBeLessThan(80)
 })
 
 it('updates that time out after losing say so, and suggest increment or a lock', async () => {
@@ -199,7 +199,7 @@ it('updates that time out after losing say so, and suggest increment or a lock',
   const [near, far] = [await open(leader, 0), await open(leader, 40)]
   const stop = repeat(() => near.store.increment('k'))
   const codes = new Set<string>()
-  for (let deadlineMs = 200; deadlineMs < 300; deadlineMs += 25) {
+  for (const deadlineMs of [120, 160, 250]) {
     const updates = [1, 2].map(() => far.json.update('k', () => -1e6, { deadlineMs }).catch((error: BalsaError) => error))
     for (const error of await cluster.run(Promise.all(updates))) {
       expect(error).toMatchObject({

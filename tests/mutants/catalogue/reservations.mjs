@@ -17,7 +17,7 @@ export const reservations = [
   {
     key: 'RV2',
     title: 'a reservation outlasts the win of its holder',
-    patches: [[TABLE, 'result.succeeded ? this.#end(own) : undefined', 'undefined']],
+    patches: [[TABLE, 'return this.#won(session, command.txn)', 'return']],
     tests: OF_MEMBER,
   },
   {
@@ -82,5 +82,11 @@ export const reservations = [
     title: 'a member of an earlier release gets a read mode that it does not know',
     patches: [['client/requests', 'protocol < YIELDING_PROTOCOL', 'false']],
     tests: ['packages/client/src/requests.test.ts'],
+  },
+  {
+    key: 'RV13',
+    title: 'an update waits for a reservation until its deadline',
+    patches: [[ROUND, 'patienceMs >= MAX_RESERVATION_MS', 'true']],
+    tests: OF_CLUSTER,
   },
 ]

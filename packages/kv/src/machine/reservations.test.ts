@@ -70,6 +70,14 @@ it('a lost write reserves its keys against other sessions, until its session win
   expect([await clock.settled(ann.waitMs()), table.size]).toEqual([30, 0])
 })
 
+it("a holder's win ends its reservation of that key, even if the write asks for none", () => {
+  const { run, ann, bob } = setup()
+  bob.loses(['k'])
+  bob.loses(['l'])
+  run(bob.write(true, ['k'], {}))
+  expect([ann.isBlocked('k'), ann.isBlocked('l')]).toEqual([false, true])
+})
+
 it('holders go in the order of their reservations, and later ones do not prolong a wait', async () => {
   const { clock, ann, bob, cy, open } = setup()
   bob.loses()

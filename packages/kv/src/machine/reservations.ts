@@ -16,6 +16,7 @@ import type { Command } from '../model/command.js'
 import type { KvQuery } from '../model/kv-queries.js'
 import { MAX_RESERVATION_MS, reservationOf } from '../model/reservation.js'
 import type { CommandResult } from '../model/result.js'
+import type { Txn } from '../model/txn.js'
 
 /** The key of a state machine's reservations. It is a symbol so that it stays out of the public API. */
 export const RESERVATIONS: unique symbol = Symbol('reservations')
@@ -60,15 +61,14 @@ export class Reservations {
   /** Takes a write that has run at cluster time `timeMs`. */
   executed(command: Command, result: CommandResult, timeMs: number): void {
     if (command.type !== 'txn' || command.stamp === null || result.type !== 'txn') return
+    const { session } = command.stamp
+    if (result.succeeded) return this.#won(session, command.txn)
     const request = reservationOf(command.txn)
     if (request === null) return
-    const { session } = command.stamp
     const keys = request.keys.filter((key) => this.#ports.mayWrite(command.user, key)).map((key) => keyToString(key))
     const queue = this.#on(keys, timeMs)
-    const own = queue.find((reservation) => reservation.session === session)
     // A holder that loses again, say to a plain write, keeps its position and gets no more time.
-    if (own !== undefined) return result.succeeded ? this.#end(own) : undefined
-    if (result.succeeded || keys.length === 0) return
+    if (keys.length === 0 || queue.some((reservation) => reservation.session === session)) return
     const startMs = Math.max(timeMs, ...queue.map(({ untilMs }) => untilMs))
     this.#add(session, keys, Math.min(startMs + request.durationMs, timeMs + MAX_RESERVATION_MS))
   }
@@ -85,6 +85,15 @@ export class Reservations {
 
   clear(): void {
     for (const reservation of this.#table) this.#end(reservation)
+  }
+
+  /** Any win on a reserved key ends the reservation, because the update that asked for it may have ended without a write. */
+  #won(session: number, { compares }: Txn): void {
+    if (this.#table.size === 0) return
+    const own = [...this.#table].filter((reservation) => reservation.session === session)
+    if (own.length === 0) return
+    const compared = new Set(compares.map(({ key }) => keyToString(key)))
+    for (const reservation of own) if (reservation.keys.some((key) => compared.has(key))) this.#end(reservation)
   }
 
   #ahead(query: KvQuery, session: number): Reservation[] {

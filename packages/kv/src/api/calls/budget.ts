@@ -24,7 +24,7 @@ const FIRST_BACKOFF_MS = 4
 const BACKOFF_MS_PER_WRITE = 2
 const MAX_BACKOFF_MS = 250
 
-const LOST = 'it lost to other writers of its keys'
+const LOST = 'it lost to other writers of its keys, or waited for them'
 const LOST_HINT = 'Count with `increment`, or let every writer take a lock first.'
 
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
@@ -49,16 +49,16 @@ export class Budget {
   }
 
   get hasTime(): boolean {
-    return this.#leftMs > 0
+    return this.leftMs > 0
   }
 
-  get #leftMs(): number {
+  get leftMs(): number {
     return Math.ceil(this.startMs + this.totalMs - this.#environment.clock.now())
   }
 
   /** The options for the next request. Throws DEADLINE if no time is left. */
   remaining(): CallOptions & { readonly deadlineMs: number } {
-    const deadlineMs = this.#leftMs
+    const deadlineMs = this.leftMs
     if (deadlineMs <= 0) throw this.spent()
     return this.#signal === undefined ? { deadlineMs } : { deadlineMs, signal: this.#signal }
   }
