@@ -68,7 +68,9 @@ export const SHARED_WORKER = {
   resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
 }
 
-/** The code of member.worker.cjs. It extracts the worker's source from the string literal, which is much faster than letting V8 parse it. */
+/**
+ * The code of member.worker.cjs. It extracts the worker's source from the string literal, which is much faster than letting V8 parse it.
+ */
 const WORKER = `const { readFileSync } = require('node:fs')
 const { join } = require('node:path')
 const { compileFunction } = require('node:vm')

@@ -65,7 +65,10 @@ export class Machine {
     return { child, exited, kill }
   }
 
-  /** Resolves when a new process has opened the store. @param {Partial<import('balsa').OpenStoreOptions>} options @param {Setting} setting */
+  /**
+   * Resolves when a new process has opened the store.
+   * @param {Partial<import('balsa').OpenStoreOptions>} options @param {Setting} setting
+   */
   async start(options = {}, setting = {}) {
     const given = { dataDir: this.dataDir, shared: true, deadlineMs: 60_000, openTimeoutMs: 120_000, ...options }
     const { child, exited, kill } = this.spawn(

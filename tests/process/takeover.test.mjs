@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Starts, closes, suspends and kills the processes of a shared store, also during a takeover, and checks the history, the locks and the jobs.
- * Some of the processes run release 0.8.0.
+ * Starts, closes, suspends and kills the processes of a shared store, also during a takeover, and checks the history, the locks and the
+ * jobs. Some of the processes run release 0.8.0.
  */
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -56,8 +56,8 @@ class Fleet {
   }
 
   /**
-   * Ends the host, and sends a signal to the process that claims the next start. A suspended claimant is resumed once the others have gone on
-   * without it. A process of 0.8.0 claims nothing, so it is suspended until there is a claimant.
+   * Ends the host, and sends a signal to the process that claims the next start. A suspended claimant is resumed once the others have gone
+   * on without it. A process of 0.8.0 claims nothing, so it is suspended until there is a claimant.
    * @param {'kill' | 'close'} end @param {'SIGKILL' | 'SIGSTOP'} signal
    */
   async strikeClaimant(end, signal) {

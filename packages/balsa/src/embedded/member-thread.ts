@@ -80,7 +80,10 @@ async function startWorker(port: MessagePort): Promise<Worker | string> {
   return worker.once('online', () => starting.delete(worker)).once('exit', () => starting.delete(worker))
 }
 
-/** Runs the member without a worker. `source` is the worker's kept code: a deploy that deletes the working directory often deletes Balsa too. */
+/**
+ * Runs the member without a worker. `source` is the worker's kept code: a deploy that deletes the working directory often deletes Balsa
+ * too.
+ */
 async function serveOnThisThread(port: MessagePort, source: string | null | undefined): Promise<void> {
   if (typeof source !== 'string') return (await import('./serve-member.js')).serveMember(port)
   // The code takes its port from `workerData`.

@@ -34,7 +34,9 @@ export function withoutPreloads(
   return { execArgv: flags, env: { ...env, NODE_OPTIONS: [...(given.match(RESOLVER) ?? []), ...inEnv].join(' ') } }
 }
 
-/** Whether the working directory has been deleted. Every new worker then fails. `process.cwd()` cannot tell, because it caches its result. */
+/**
+ * Whether the working directory has been deleted. Every new worker then fails. `process.cwd()` cannot tell, because it caches its result.
+ */
 export function isWorkingDirectoryGone(): boolean {
   try {
     realpathSync.native('.')

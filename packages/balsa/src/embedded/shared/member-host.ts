@@ -4,8 +4,8 @@
  * A host listens before it asks for the directory's lock, and until it has released it. So the others wait for it instead of starting
  * threads of their own, and a lock without a listener belongs to a process that does not share.
  *
- * For example, `web` and `mail` both start a host, and `web` gets the lock. `mail` is refused, sees the socket of `web`, and attaches there.
- * If a script without `shared: true` had the lock, `mail` would see no socket, and report LOCKED.
+ * For example, `web` and `mail` both start a host, and `web` gets the lock. `mail` is refused, sees the socket of `web`, and attaches
+ * there. If a script without `shared: true` had the lock, `mail` would see no socket, and report LOCKED.
  */
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -2,8 +2,8 @@
  * One opening's link to a shared store's member. When the member's process closes or dies, the link searches again. For the store that is
  * a restart of its member: the sessions, leases and history are in the log, so it repeats its calls and resumes its watches.
  *
- * For example, `mail` sends `increment('n')` to the member in `web`, which logs it and is killed before it responds. The link of `mail` finds
- * the next member, and the store sends the call again. That member finds the call in the session table, and returns the first result.
+ * For example, `mail` sends `increment('n')` to the member in `web`, which logs it and is killed before it responds. The link of `mail`
+ * finds the next member, and the store sends the call again. That member finds the call in the session table, and returns the first result.
  */
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'

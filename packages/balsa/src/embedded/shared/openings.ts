@@ -1,6 +1,6 @@
 /**
- * An opening is one call of `openStore` with `shared: true`, until its store closes. It has up to three entries in the sockets directory. On Linux, each
- * name ends with a tag of the PID namespace.
+ * An opening is one call of `openStore` with `shared: true`, until its store closes. It has up to three entries in the sockets directory.
+ * On Linux, each name ends with a tag of the PID namespace.
  *
  *     o-ROLE-TOKEN-VERSION    always. ROLE is `app` or `tool`; VERSION is the highest cluster version that the opening can run
  *     m-HEAD-RANDOM           while it claims the start (start-claim.ts). HEAD is the beginning of TOKEN

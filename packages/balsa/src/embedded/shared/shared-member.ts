@@ -1,6 +1,6 @@
 /**
- * The member behind a shared store. It sends each call to wherever the member runs now. For example, the calls of `mail` go through a socket
- * while `web` runs the member, wait during the takeover, and then go to the thread that `mail` has started.
+ * The member behind a shared store. It sends each call to wherever the member runs now. For example, the calls of `mail` go through a
+ * socket while `web` runs the member, wait during the takeover, and then go to the thread that `mail` has started.
  */
 import type { Socket } from 'node:net'
 import { NodeClock, NodeRandom } from '@balsa/host'
