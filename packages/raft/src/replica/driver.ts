@@ -251,10 +251,16 @@ export class Driver<Result> {
     if (!this.#stepping && this.#running) this.#iterations.schedule()
   }
 
-  /** Heartbeats carry ReadIndex rounds. A single read has nothing to share an iteration with, so its round need not wait for other I/O. */
-  #hurryRound(): void {
+  /** Schedules the iteration that starts the ReadIndex round of a read that was just added. */
+  scheduleRead(): void {
+    if (this.#mayHurryRound()) this.#iterations.scheduleEarlyOnce()
+    else this.schedule()
+  }
+
+  /** A single read has nothing to share an iteration with, so its round, which heartbeats carry, need not wait for other I/O. */
+  #mayHurryRound(): boolean {
     const isAlone = this.reads.pending <= 1 && this.proposals.pending + this.forwardSender.pending === 0
-    if (isAlone && this.#options.busyPolling && !this.#stepping) this.#iterations.scheduleEarly()
+    return isAlone && this.#options.busyPolling && !this.#stepping
   }
 
   track(work: Promise<unknown>): void {
@@ -323,7 +329,7 @@ export class Driver<Result> {
       if (message.from !== from || message.to !== this.core.id) return void this.droppedMessages++
       if (message.type === 'heartbeat' || message.type === 'appendEntries') this.calls.heardLeader(message.term)
       if (message.type === 'heartbeat' && message.term < this.core.term) this.stalls.heardEarlierLeader(from)
-      if (message.type === 'heartbeat' || message.type === 'heartbeatResponse') this.#hurryRound()
+      if ((message.type === 'heartbeat' || message.type === 'heartbeatResponse') && this.#mayHurryRound()) this.#iterations.scheduleEarly()
       this.input({ type: 'message', message })
     } catch (error) {
       // Count and drop a malformed message. Raft tolerates message loss.

@@ -52,6 +52,34 @@ it.each([
   expect(seen).toEqual(given.expected)
 })
 
+it("a caller's iteration is early only once until the event loop has run", () => {
+  const { clock, seen, iterations, runEarly, arrive } = setUp()
+  const read = (): void => {
+    arrive()
+    iterations.scheduleEarlyOnce()
+    runEarly()
+  }
+  read()
+  read()
+  clock.runDue()
+  expect(seen.splice(0)).toEqual(['iteration', 'message', 'message', 'iteration'])
+  read()
+  expect(seen).toEqual(['iteration'])
+})
+
+it('a single read starts its round before other input', async () => {
+  const cluster = await TestReplicas.open(3)
+  const { replica } = await cluster.leader()
+  await cluster.run(replica.readIndex())
+  const early: (() => void)[] = []
+  Object.assign(cluster.clock, { [BEFORE_INPUT]: (callback: () => void) => void early.push(callback) })
+  const read = replica.readIndex()
+  expect(early).toHaveLength(1)
+  Object.assign(cluster.clock, { [BEFORE_INPUT]: undefined })
+  early[0]?.()
+  await cluster.run(read)
+})
+
 it.each([true, false])('a replica handles the round of a single read early only with busyPolling (%s)', async (busyPolling) => {
   const cluster = await TestReplicas.open(3, { busyPolling })
   const { replica } = await cluster.leader()

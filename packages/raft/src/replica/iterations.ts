@@ -15,6 +15,7 @@ export class Iterations {
   #isScheduled = false
   /** Whether a caller that an early iteration resumed may have blocked the process since the host last looked for input. */
   #mayHaveInput = false
+  #mayBeEarlyOnce = true
 
   constructor(clock: HostClock, core: Core, iterate: () => void) {
     this.#clock = clock
@@ -36,6 +37,21 @@ export class Iterations {
     if (this.#isScheduled || this.#clock[BEFORE_INPUT] === undefined) return this.schedule()
     this.#isScheduled = true
     this.#clock[BEFORE_INPUT](this.#runEarly)
+  }
+
+  /**
+   * Like `scheduleEarly`, but at most once until the event loop has run. A caller that reads in a loop would otherwise block the process
+   * if its reads need no I/O, as on a sole voter.
+   */
+  scheduleEarlyOnce(): void {
+    if (this.#isScheduled || !this.#mayBeEarlyOnce || this.#clock[BEFORE_INPUT] === undefined) return this.schedule()
+    this.#mayBeEarlyOnce = false
+    this.#clock.defer(this.#allowEarlyOnce)
+    this.scheduleEarly()
+  }
+
+  readonly #allowEarlyOnce = (): void => {
+    this.#mayBeEarlyOnce = true
   }
 
   readonly #runEarly = (): void => {

@@ -289,7 +289,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       return ready(index)
     }
     const read = this.#driver.reads.add(options, this[RECOVERY].isComplete ? ready : recovering)
-    this.#driver.schedule()
+    this.#driver.scheduleRead()
     return read
   }
 
