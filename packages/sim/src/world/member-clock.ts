@@ -11,6 +11,8 @@ export interface ClockShape {
   turnMs: number
   /** How far the wall clock is ahead. Default 0. */
   wallErrorMs?: number
+  /** Whether the replica may run an iteration before further input, as it may on Node.js. Default false. */
+  readonly runsEarly?: boolean
 }
 
 const WALL_START_MS = 1_800_000_000_000
@@ -65,6 +67,19 @@ export class MemberClock implements Clock {
     const scheduler = this.#scheduler
     scheduler.activity++
     scheduler.give(scheduler.nowMs + this.#shape.turnMs, this.#owner, this.#turn, callback)
+  }
+
+  /** Runs the callback in a microtask, and so before the next event. */
+  beforeInput(callback: () => void): void {
+    const [scheduler, owner] = [this.#scheduler, this.#owner]
+    scheduler.activity++
+    scheduler.unsettled = true
+    void Promise.resolve().then(() => {
+      if (!owner.alive) return
+      scheduler.activity++
+      if (owner.paused) scheduler.hold(owner, callback)
+      else callback()
+    })
   }
 
   readonly #turn = (callback: () => void): void => {

@@ -15,6 +15,7 @@ import {
 } from '@balsa/raft'
 import {
   type AnyStateMachine,
+  BEFORE_INPUT,
   type BootstrapOptions,
   type ClusterView,
   changesAtLeader,
@@ -86,6 +87,8 @@ export class SimProcess {
   constructor(member: SimMember) {
     this.#member = member
     this.#life = member.beginLife()
+    if (member.clockShape.runsEarly === true)
+      Object.assign(this.#clock, { [BEFORE_INPUT]: (callback: () => void) => this.#life.clock.beforeInput(callback) })
     this.ended = this.#live().catch((cause: unknown) => cause)
     this.ended.then((error) => this.#exit(error)).catch((error: unknown) => member.world.fail(error))
   }
