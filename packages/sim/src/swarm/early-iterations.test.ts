@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest'
 import { MemberClock } from '../world/member-clock.js'
 import { runSeed } from './run-seed.js'
 
-const SEED = 1006
+const SEED = 1007
 
 async function trace(): Promise<string> {
   const lines: string[] = []
