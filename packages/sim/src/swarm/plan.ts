@@ -4,6 +4,7 @@ import type { DiskConditions } from '../disk/disk-port.js'
 import type { CrashStyle } from '../disk/sim-disk.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import type { StreamConditions } from '../network/sim-streams.js'
+import { CALM_WORKLOAD } from './calm-workload.js'
 import { recreated, withFocus } from './focused-plan.js'
 import { type ServicePlan, withServiceLoad } from './service-plan.js'
 
@@ -194,8 +195,8 @@ const ALWAYS: Readonly<Partial<Record<Profile, readonly FaultName[]>>> = {
   sessions: ['clientCut', 'maroon', 'transfer', 'crash', 'takeSnapshot'],
   lone: ['crash', 'slowDisk', 'takeSnapshot'],
   store: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
-  jobs: ['partition', 'crash', 'pause', 'transfer', 'clientCut'],
   updates: ['partition', 'crash', 'pause', 'transfer', 'clientCut', 'takeSnapshot'],
+  jobs: ['partition', 'crash', 'pause', 'transfer', 'clientCut'],
   upgrade: ['partition', 'transfer', 'takeSnapshot'],
 }
 
@@ -241,10 +242,8 @@ const BY_REMAINDER: Readonly<Record<number, Profile>> = {
   19: 'sites',
 }
 
-const BY_REMAINDER_OF_40: Readonly<Record<number, Profile>> = { 25: 'updates', 33: 'addresses' }
-
 export function drawPlan(seed: number, wanted: Profile): Plan {
-  const reserved = BY_REMAINDER_OF_40[seed % 40] ?? BY_REMAINDER[seed % 20]
+  const reserved = seed % 40 === 33 ? 'addresses' : seed % 40 === 25 ? 'updates' : BY_REMAINDER[seed % 20]
   // These profiles take no seed that enables authentication, and `updates` none that upgrades, or too few of those would remain.
   const unreserved = reserved === 'replacement' || reserved === 'cache' || reserved === 'updates' ? drawWith(seed, wanted, undefined) : null
   const isKept = unreserved?.service?.access === true || (reserved === 'updates' && unreserved?.service?.upgrade === true)
@@ -584,20 +583,4 @@ function drawWorkload(random: SeededRandom, scaled: (low: number, high: number) 
     staleReadRate: random.pick([0, 0.1]),
     readRate: random.pick([0.2, 0.4, 0.7]),
   }
-}
-
-const CALM_WORKLOAD: WorkloadPlan = {
-  clients: 5,
-  parallel: 1,
-  keys: 5,
-  thinkMs: 200,
-  deadlineMinMs: 8000,
-  deadlineMaxMs: 20_000,
-  attemptTimeoutMs: 2000,
-  sessionTtlMs: 60_000,
-  valueBytes: 20,
-  abortRate: 0,
-  callsPerKey: 100,
-  staleReadRate: 0,
-  readRate: 0.5,
 }
