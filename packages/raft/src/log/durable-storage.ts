@@ -121,13 +121,11 @@ export class DurableStorage implements Storage {
     const log = await recoverLog({ ...files, cacheBytes, snapshot: snapshots.latest }, logNames)
     await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
-    if (log === null && options.segmentBytes === undefined) await spares.startSmall()
-    const opened = log === null ? await createLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest, logNames)
+    const opened = log === null ? await startLog(writerOptions, given) : await resumeLog(writerOptions, log, snapshots.latest, logNames)
     // Remove other stores only now that the current one has been verified.
     if (!isNew) await clearOtherHomes(fileSystem, given.directory, home)
     if (isNew) await writeIdentity(fileSystem, directory, { ...identity, incarnation, home: 0 }, crc32)
     const { writer, state } = opened
-    if (log !== null) await spares.resumeGrowth(writer.segments.at(-1)?.capacity ?? segmentBytes)
     const newState = (meta: SnapshotMeta, hardState: LogHead['hardState']): LogState => new LogState(headAt(meta, hardState))
     const hooks = { install: (meta: SnapshotMeta) => snapshots.install(meta), latest: () => snapshots.latest }
     const wal = new Wal(writer, state, hooks, newState)
@@ -301,6 +299,12 @@ export async function createLog(
   return { writer, state: new LogState(head) }
 }
 
+/** Creates the log of a new directory. Its segments grow, unless the caller has chosen their size. */
+async function startLog(options: WriterOptions, { segmentBytes }: DurableStorageOptions): ReturnType<typeof createLog> {
+  if (segmentBytes === undefined) await options.spares.startSmall()
+  return createLog(options)
+}
+
 async function resumeLog(
   options: WriterOptions,
   log: RecoveredLog,
@@ -329,6 +333,7 @@ async function resumeLog(
   }
   // Finish a compaction that a crash interrupted.
   await writer.compact(state.firstIndex)
+  await options.spares.resumeGrowth(writer.segments.at(-1)?.capacity ?? options.segmentBytes)
   return { writer, state }
 }
 
