@@ -4,6 +4,7 @@
  * `@balsa/*` package, so that one tarball installs alone and an import opens a few files instead of hundreds.
  *
  *     NAME.cjs, NAME.js         each entry point as CommonJS, and an ES module that re-exports it
+ *     NAME.N.cjs                the names that NAME.js takes from one chunk
  *     NAME.d.ts, NAME.d.cts     both re-export types/, so that a class has one type in both kinds of module
  *     types/                    the declarations, marked as CommonJS so that both kinds of module may import them
  *     NAME-HASH.cjs             the code, which the entry points and balsactl share
@@ -16,6 +17,7 @@ import { basename, dirname, join, sep } from 'node:path'
 import { linkEntries } from './bundle/chunks.mjs'
 import { writeCommonJs } from './bundle/commonjs.mjs'
 import { inlinedLibraries, isExternal, SHARED_WORKER, writeWorker } from './bundle/inlined.mjs'
+import { LATE_BUILTINS } from './bundle/late-builtins.mjs'
 import { joinModules } from './join-modules.mjs'
 import { root } from './processes.mjs'
 
@@ -115,7 +117,11 @@ async function writeLibraries() {
   const entries = Object.fromEntries(entryPoints().map(({ name, file }) => [name, file]))
   const [chunks] = await Promise.all([
     linkEntries(
-      { input: { ...entries, balsactl: compiled('bin/balsactl') }, external: isExternal, plugins: [libraries, SHARED_WORKER] },
+      {
+        input: { ...entries, balsactl: compiled('bin/balsactl') },
+        external: isExternal,
+        plugins: [libraries, SHARED_WORKER, LATE_BUILTINS],
+      },
       { keyv: compiled('keyv'), connect: compiled('connect'), index: compiled('index') },
     ),
     writeWorker(compiled('embedded/member.worker'), libraries, BUNDLE),

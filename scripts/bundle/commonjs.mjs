@@ -7,7 +7,7 @@
  * correct as long as the chunks have no cycle and no export is reassigned.
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join, posix } from 'node:path'
+import { basename, dirname, join, posix } from 'node:path'
 import { parseAst } from 'rolldown/parseAst'
 import { Visitor } from 'rolldown/utils'
 
@@ -20,6 +20,7 @@ const IMPORT_META = `({ url: process.getBuiltinModule("node:url").pathToFileURL(
 /** A test's fake timers patch these modules. One early copy keeps them from the chunks that load later. */
 const TIMERS = ['node:timers', 'node:timers/promises']
 const TIMERS_FILE = 'timers.cjs'
+const LARGE_CHUNK_LENGTH = 20_000
 
 /** Returns the expression that loads a module. @param {string} name @param {string} importer */
 function load(name, importer) {
@@ -30,6 +31,9 @@ function load(name, importer) {
 
 /** @param {{ name: string } | { value: string }} node */
 const nameOf = (node) => ('name' in node ? node.name : node.value)
+
+/** Escapes all other characters, because a single one makes V8 keep the whole source in two bytes per character. @param {string} code */
+export const asAscii = (code) => code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
 /** @param {Chunk} chunk */
 function toCommonJs({ code, fileName }) {
@@ -70,23 +74,41 @@ function toCommonJs({ code, fileName }) {
   return `"use strict";\n${edits.reduceRight((rest, { start, end, text }) => rest.slice(0, start) + text + rest.slice(end), code)}`
 }
 
-/** Re-exports each name from the chunk that defines it, so that an application's bundler can drop the others. @param {Chunk} entry */
-function wrapperOf({ code, fileName, exports }) {
+/** Returns an entry point's exports by the chunk that defines them. @param {Chunk} entry */
+function exportsByChunk({ code, fileName }) {
   const own = `./${posix.basename(fileName)}`
   /** @type {Map<string, [name: string, module: string]>} */
   const imported = new Map()
-  let text = ''
+  /** @type {Map<string, { name: string, exported: string }[]>} */
+  const chunks = new Map()
   for (const node of parseAst(code).body) {
     if (node.type === 'ImportDeclaration') {
       for (const each of node.specifiers) if ('imported' in each) imported.set(each.local.name, [nameOf(each.imported), node.source.value])
     } else if (node.type === 'ExportNamedDeclaration') {
       for (const { local, exported } of node.specifiers) {
         const [name, module] = (node.source === null && imported.get(nameOf(local))) || [nameOf(exported), own]
-        text += `export { ${name} as ${nameOf(exported)} } from '${module}'\n`
+        chunks.set(module, [...(chunks.get(module) ?? []), { name, exported: nameOf(exported) }])
       }
     }
   }
-  return exports.length === 0 ? `import '${own}'\n` : text
+  return chunks
+}
+
+/**
+ * Writes an entry point's ES module. It takes each name from the chunk that defines it, so that an application's bundler can drop the
+ * others. A short file stands before each large chunk, because Node.js scans the whole text of a file that an ES module imports.
+ * @param {Chunk} entry @param {string} file the entry point as CommonJS @param {ReadonlyMap<string, number>} lengths of the chunks, by name
+ */
+function writeWrapper(entry, file, lengths) {
+  const lines = [...exportsByChunk(entry)].map(([module, names], at) => {
+    if ((lengths.get(posix.join(posix.dirname(entry.fileName), module)) ?? 0) < LARGE_CHUNK_LENGTH)
+      return `export { ${names.map(({ name, exported }) => `${name} as ${exported}`).join(', ')} } from '${module}'\n`
+    const short = file.replace(/cjs$/, `${at}.cjs`)
+    const assignments = names.map(({ name, exported }) => `exports.${exported} = chunk.${name};\n`)
+    writeFileSync(short, `"use strict";\nconst chunk = require("${module}");\n${assignments.join('')}`)
+    return `export { ${names.map(({ exported }) => exported).join(', ')} } from './${basename(short)}'\n`
+  })
+  writeFileSync(file.replace(/cjs$/, 'js'), lines.join('') || `import './${basename(file)}'\n`)
 }
 
 /** @param {readonly Chunk[]} chunks */
@@ -106,10 +128,11 @@ export function writeCommonJs(chunks, folder) {
     join(folder, TIMERS_FILE),
     TIMERS.map((name) => `exports["${name}"] = { ...process.getBuiltinModule("${name}") };\n`).join(''),
   )
+  const lengths = new Map(chunks.map(({ fileName, code }) => [fileName, code.length]))
   for (const chunk of chunks) {
     const file = join(folder, chunk.fileName)
     mkdirSync(dirname(file), { recursive: true })
-    writeFileSync(file, toCommonJs(chunk))
-    if (chunk.isEntry) writeFileSync(file.replace(/cjs$/, 'js'), wrapperOf(chunk))
+    writeFileSync(file, asAscii(toCommonJs(chunk)))
+    if (chunk.isEntry) writeWrapper(chunk, file, lengths)
   }
 }

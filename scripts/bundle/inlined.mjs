@@ -6,6 +6,8 @@ import { basename, dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT, STATIC_IMPORTS } from '../join-modules.mjs'
 import { root } from '../processes.mjs'
+import { asAscii } from './commonjs.mjs'
+import { LATE_BUILTINS } from './late-builtins.mjs'
 
 const { resolve } = createRequire(import.meta.url)
 const WS = '\0ws'
@@ -70,6 +72,7 @@ export const SHARED_WORKER = {
 
 /**
  * The code of member.worker.cjs. It extracts the worker's source from the string literal, which is much faster than letting V8 parse it.
+ * Node's compile cache, if the user has turned it on, covers only code that is compiled as a module.
  */
 const WORKER = `const { readFileSync } = require('node:fs')
 const { join } = require('node:path')
@@ -77,8 +80,9 @@ const { compileFunction } = require('node:vm')
 
 const filename = join(__dirname, '${WORKER_SOURCE}')
 const unescaped = (text) => text.slice(text.indexOf('\`') + 1, text.lastIndexOf('\`')).replace(/\\\\(.)/g, '$1')
-const run = compileFunction(unescaped(readFileSync(filename, 'utf8')), ['exports', 'require', '__filename'], { filename })
-run({}, require, filename)
+const source = unescaped(readFileSync(filename, 'utf8'))
+if (require('node:module').getCompileCacheDir?.() && module._compile) module._compile(source, filename)
+else compileFunction(source, ['exports', 'require', '__filename'], { filename })({}, require, filename)
 `
 
 /**
@@ -87,9 +91,9 @@ run({}, require, filename)
  */
 export async function writeWorker(entry, libraries, folder) {
   // Wrap the code in a function, because declarations at the top level of a script would replace globals.
-  const script = `(() => {${await scriptOf({ input: entry, plugins: [libraries, STATIC_IMPORTS] })}\n})()`
+  const script = `(() => {${await scriptOf({ input: entry, plugins: [libraries, STATIC_IMPORTS, LATE_BUILTINS] })}\n})()`
   // Use a template literal, which keeps the line breaks, so that stack traces point into this file.
-  const literal = `\`${script.replace(/[\\`]|\$(?=\{)/g, '\\$&')}\``
+  const literal = `\`${asAscii(script).replace(/[\\`]|\$(?=\{)/g, '\\$&')}\``
   writeFileSync(join(folder, WORKER_SOURCE), `const source = ${literal}\nexports.workerSource = () => source\n`)
   writeFileSync(join(folder, 'member.worker.cjs'), WORKER)
 }

@@ -122,6 +122,23 @@ for (const [format, file] of Object.entries({ cjs: 'app.cjs', esm: 'app.mjs' }))
   )
 }
 
+for (const shared of [false, true]) {
+  test(`a single node loads none of Node's modules for TLS, HTTP and DNS (shared: ${shared})`, LIMIT, async (context) => {
+    const { write, start } = await appDirectory(context)
+    write(
+      'app.cjs',
+      `require('balsa').openStore({ dataDir: 'data', shared: ${shared}, worker: false }).then(async (store) => {
+        await store.put('key', 'value')
+        await store.close()
+        const loaded = process.moduleLoadList.filter((name) => /^NativeModule (crypto|tls|https?|http2|dns)$/.test(name))
+        console.log(loaded.join())
+      })`,
+    )
+    const app = start(['app.cjs'])
+    assert.deepEqual([await app.exited, app.output()], [0, 'NativeModule crypto\n'])
+  })
+}
+
 test('the bundle of an application that only connects omits the server', LIMIT, async (context) => {
   const { directory, write } = await appDirectory(context)
   write('app.js', `export { BalsaError, connect } from 'balsa'`)

@@ -1,10 +1,13 @@
-import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
+import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Stream, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectTcp, type LookupFunction } from 'node:net'
 import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '@balsa/client'
 import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
 import { type Connect, acceptSameNameCas, observeRejection } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
 import { rotatingLookup } from './rotating-lookup.js'
+
+/** The error codes of RFC 9113. Importing Node's `constants` would load its HTTP/2 module into every program. */
+const Http2Error = { NO_ERROR: 0, REFUSED_STREAM: 7, CANCEL: 8 } as const
 
 /** Certificates for a client port, or `connect` to authenticate at a peer port with the cluster's secret. */
 export interface DialOptions extends TlsOptions {
@@ -40,7 +43,7 @@ class NodeSession implements Http2Session {
   readonly #session: ClientHttp2Session
   /** The last stream ID in the server's GOAWAY. Later streams were not processed. */
   #lastStreamId = Number.POSITIVE_INFINITY
-  #goAwayCode: number = constants.NGHTTP2_NO_ERROR
+  #goAwayCode: number = Http2Error.NO_ERROR
   /** Why the session ended, if it was an error. */
   #failure: string | null = null
   #isClosed = false
@@ -127,7 +130,7 @@ class NodeSession implements Http2Session {
    */
   #isUnprocessed({ id, rstCode }: ClientHttp2Stream): boolean {
     if (id === undefined || id > this.#lastStreamId) return true
-    return rstCode === constants.NGHTTP2_REFUSED_STREAM && this.#goAwayCode !== constants.NGHTTP2_REFUSED_STREAM
+    return rstCode === Http2Error.REFUSED_STREAM && this.#goAwayCode !== Http2Error.REFUSED_STREAM
   }
 
   ping(onAnswer: () => void): void {
@@ -198,7 +201,7 @@ class NodeStream implements Http2Stream {
     this.#cancelled = true
     // Drain the buffered data, or the stream is never released.
     this.#stream.resume()
-    this.#stream.close(constants.NGHTTP2_CANCEL)
+    this.#stream.close(Http2Error.CANCEL)
   }
 }
 

@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client'
@@ -49,17 +49,29 @@ function workerFile(): URL | null {
 
 const changeTimeOf = (file: URL | null): number | undefined => (file ? statSync(file, { throwIfNoEntry: false })?.ctimeMs : undefined)
 
-let kept: { readonly source: string | null; readonly changeTimeMs: number | undefined } | undefined
+let kept: { readonly source: () => string | null; readonly changeTimeMs: number | undefined } | undefined
 
 /** Loads the worker's code for a later takeover. By then a deploy may have deleted its file, or replaced it with another release's. */
 export async function keepWorkerCode(): Promise<void> {
-  kept ??= { changeTimeMs: changeTimeOf(workerFile()), source: (await import('./worker-source.js')).workerSource() }
+  const file = workerFile()
+  kept ??= { changeTimeMs: changeTimeOf(file), source: readWorkerSource(file) ?? (await import('./worker-source.js')).workerSource }
+}
+
+/** Reads the package's worker-source.cjs, but parses it only when asked. That takes a tenth of a second, and most processes never ask. */
+function readWorkerSource(file: URL | null): (() => string) | null {
+  if (file?.href.endsWith('.cjs') !== true) return null
+  try {
+    const bytes = readFileSync(new URL(file.href.replace(/[^/]*$/, 'worker-source.cjs')))
+    return () => (compileFunction(`${bytes.toString()}\nreturn exports.workerSource()`, ['exports']) as (exports: object) => string)({})
+  } catch {
+    return null
+  }
 }
 
 async function workerCode(): Promise<URL | string | null> {
   const file = workerFile()
   if (kept === undefined) return file ?? (await import('./worker-source.js')).workerSource()
-  return file !== null && changeTimeOf(file) === kept.changeTimeMs ? file : (kept.source ?? file)
+  return file !== null && changeTimeOf(file) === kept.changeTimeMs ? file : (kept.source() ?? file)
 }
 
 /** The workers that do not run yet. */
@@ -139,7 +151,7 @@ export class MemberThread implements MemberHandle {
     const started = useWorker ? await startWorker(remote) : null
     if (typeof started === 'string') context.warn(started)
     const worker = typeof started === 'string' ? null : started
-    if (worker === null) await serveOnThisThread(remote, started === NO_WORKING_DIRECTORY ? kept?.source : null)
+    if (worker === null) await serveOnThisThread(remote, started === NO_WORKING_DIRECTORY ? kept?.source() : null)
     const thread = new MemberThread(control, worker, context)
     const abort = (): void => thread.#send({ type: 'abort' })
     if (context.signal.aborted) abort()

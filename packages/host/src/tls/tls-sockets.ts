@@ -4,10 +4,9 @@ import {
   connect,
   type ConnectionOptions,
   createServer,
-  DEFAULT_CIPHERS,
   type SecureContextOptions,
   type Server as TlsServer,
-  TLSSocket,
+  type TLSSocket,
 } from 'node:tls'
 import { type Clock, messageOf } from '@balsa/raft'
 import type { PeerSockets } from '../net/peer-sockets.js'
@@ -18,6 +17,9 @@ import type { TlsPolicy, TlsSource } from './tls-files.js'
 import { allCertificatesIn, ClientAnchors, coversHost, overrulesForServer } from './certificate-rules.js'
 import { checkHost, secureContextOptions, type TlsOptions } from './tls-options.js'
 import { reportedChain, revocationAmong, RevocationCheck } from './peer-certificates.js'
+
+/** Importing a class or a constant would load Node's TLS module into programs that never use it. */
+const nodeTls = () => process.getBuiltinModule('node:tls')
 
 /** The TLS handshake timeout, much shorter than Node's default of two minutes. */
 const HANDSHAKE_TIMEOUT_MS = 5000
@@ -32,7 +34,12 @@ const withoutLogin = new WeakSet<Socket>()
 
 function protocolOptions({ ciphers, minVersion = 'TLSv1.2', maxVersion }: TlsPolicy = {}): SecureContextOptions {
   // Add the default TLS 1.3 suites to a cipher list that has none, so that it restricts only TLS 1.2, as in etcd.
-  const modern = ciphers?.includes('TLS_') === true ? [] : DEFAULT_CIPHERS.split(':').filter((name) => name.startsWith('TLS_'))
+  const modern =
+    ciphers?.includes('TLS_') === true
+      ? []
+      : nodeTls()
+          .DEFAULT_CIPHERS.split(':')
+          .filter((name) => name.startsWith('TLS_'))
   return { minVersion, maxVersion, ciphers: ciphers === undefined ? undefined : [...modern, ciphers].join(':') }
 }
 
@@ -225,7 +232,7 @@ export function onHandshakeFailure(server: Server, listener: (reason: string, so
 
 /** Returns the common name of the client's verified certificate, or '' if it has none, has several, or may not log in with it. */
 export function certificateNameOf(socket: Socket): string {
-  if (!(socket instanceof TLSSocket) || !socket.authorized || withoutLogin.has(socket)) return ''
+  if (!(socket instanceof nodeTls().TLSSocket) || !socket.authorized || withoutLogin.has(socket)) return ''
   // Despite its type, this is an array for several names, and undefined if no certificate was requested.
   const name: unknown = socket.getPeerCertificate().subject?.CN
   return typeof name === 'string' ? name : ''

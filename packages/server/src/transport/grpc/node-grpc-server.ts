@@ -1,11 +1,4 @@
-import {
-  constants,
-  createServer,
-  type Http2Server,
-  type IncomingHttpHeaders,
-  type ServerHttp2Session,
-  type ServerHttp2Stream,
-} from 'node:http2'
+import { createServer, type Http2Server, type IncomingHttpHeaders, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { Timer } from '@balsa/raft'
 import { copyOf } from '../http2/byte-output.js'
@@ -156,7 +149,7 @@ class NodeWire implements CallWire {
   #finish(trailersFollow: boolean): void {
     const stream = this.#stream
     // Wait until the trailers are sent, or the reset would overtake them.
-    const drop = (): void => void setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR))
+    const drop = (): void => void setImmediate(() => stream.close())
     if (!stream.readableEnded) stream.once(trailersFollow ? 'wantTrailers' : 'finish', drop)
   }
 }
