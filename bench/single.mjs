@@ -6,9 +6,10 @@
  * VALKEY_BIN. It installs ioredis from npm.
  *
  *   --only LIST      loads as WORK:CALLERS, where WORK is get or put
- *   --sides LIST     any of balsa, sqlite (a WAL, synchronous=FULL and a commit for each call) and valkey (appendfsync always)
+ *   --sides LIST     any of balsa (unshared), shared (in the process that runs the member), joined (in another process), sqlite (a WAL,
+ *                    synchronous=FULL and a commit for each call) and valkey (appendfsync always)
  *   --keys N         the number of keys, with values of 256 bytes (20000)
- *   --beside DIR     add another built checkout
+ *   --beside DIR     add another built checkout, unshared
  *   --rounds N       turns for each load and side (5)
  *   --turn-ms N      the length of a turn (700)
  *   --warm-up-ms N   the warm-up for each load and side (3000)
@@ -24,18 +25,27 @@ import { startValkey } from './load/valkey.mjs'
 const flags = readFlags(import.meta.url, {
   ...ROTATION_FLAGS,
   only: { type: 'string', default: 'get:1,get:64,put:1,put:64' },
-  sides: { type: 'string', default: 'balsa,sqlite,valkey' },
+  sides: { type: 'string', default: 'balsa,shared,joined,sqlite,valkey' },
   keys: { type: 'string', default: '20000' },
 })
 if (!flags.only.split(',').every((load) => /^(get|put):[1-9]\d{0,3}$/.test(load))) refuse('--only takes loads such as get:1,put:64')
 const keys = wholeNumber('keys', flags.keys, 1)
 const directory = scratchDirectory()
 
+/** @param {string[]} deployed */
+const start = (deployed) => startSide([[process.execPath, join(root, 'bench/load/single-app.mjs'), ...deployed, String(keys)]])
+
 /** Returns a side's kind, the folder from which it loads its library, and its path or endpoint. @param {string} name */
 async function deploy(name) {
-  if (name === 'balsa' || name === 'sqlite') return [name, root, join(directory, name)]
+  if (name === 'balsa' || name === 'shared' || name === 'sqlite') return [name, root, join(directory, name)]
+  if (name === 'joined') {
+    const shared = ['shared', root, join(directory, name)]
+    // This first process runs the member, and then stays idle.
+    await start(shared)('get:1', 1)
+    return shared
+  }
   if (name === 'beside') return ['balsa', resolve(flags.beside ?? ''), join(directory, name)]
-  if (name !== 'valkey') refuse('--sides takes some of balsa,sqlite,valkey')
+  if (name !== 'valkey') refuse('--sides takes some of balsa,shared,joined,sqlite,valkey')
   const libraries = join(root, 'node_modules/.cache/balsa-bench-single')
   mkdirSync(libraries, { recursive: true })
   execFileSync('npm', ['install', '--prefix', libraries, '--prefer-offline', '--ignore-scripts', '--no-audit', 'ioredis@6.2.0'])
@@ -46,7 +56,7 @@ async function deploy(name) {
 
 const sides = new Map()
 for (const name of [...flags.sides.split(','), ...(flags.beside === undefined ? [] : ['beside'])])
-  sides.set(name, startSide([[process.execPath, join(root, 'bench/load/single-app.mjs'), ...(await deploy(name)), String(keys)]]))
+  sides.set(name, start(await deploy(name)))
 // A side responds once it has written its keys.
 for (const side of sides.values()) await side('get:1', 1)
 await compare(
@@ -55,6 +65,10 @@ await compare(
     ['balsa', 'sqlite'],
     ['balsa', 'valkey'],
     ['balsa', 'beside'],
+    ['shared', 'sqlite'],
+    ['shared', 'valkey'],
+    ['joined', 'sqlite'],
+    ['joined', 'valkey'],
   ],
   flags,
 )

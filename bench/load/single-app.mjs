@@ -12,8 +12,8 @@ const load = createRequire(join(from, 'package.json'))
 
 /** @returns {Promise<{ put(key: string, value: string): unknown, get(key: string): any, exec?(sql: string): void }>} */
 async function open() {
-  if (kind === 'balsa') {
-    const store = await load('balsa').openStore({ dataDir: place })
+  if (kind === 'balsa' || kind === 'shared') {
+    const store = await load('balsa').openStore({ dataDir: place, shared: kind === 'shared' })
     return { put: (key, value) => store.put(key, value), get: async (key) => (await store.get(key)).text() }
   }
   if (kind === 'sqlite') {
