@@ -14,6 +14,8 @@ import { type FileCalls, POOL_CALLS } from './file-calls.js'
 /** The same size as Node's own pool. Several threads keep the log's fsync from waiting behind a checkpoint's fsyncs. */
 const MAX_THREADS = 4
 const GROW_AFTER_MS = 5
+/** A thread takes about 100 ms of CPU time to start, which a short program never wins back. So the first calls may wait that long. */
+const FIRST_CALLS = { count: 500, growAfterMs: 100 }
 
 /** File threads inherit no flags or environment, so that the application's preloaded modules do not run in them. */
 const WORKER_OPTIONS = {
@@ -78,6 +80,7 @@ export class FileThreads {
   readonly #threads = new Set<Thread>()
   readonly #queue: Job[] = []
   #holders = 0
+  #callCount = 0
   #cannotStart = false
   #growth: ReturnType<typeof setTimeout> | null = null
 
@@ -141,6 +144,7 @@ export class FileThreads {
 
   #call<Result>(message: Job['message'], inPool: () => Promise<Result>): Promise<Result> {
     if (!this.#hasThread()) return inPool()
+    this.#callCount++
     let job!: Job
     const result = new Promise<Result>((resolve, reject) => {
       job = { message, resolve: resolve as Job['resolve'], reject, fallBack: () => resolve(inPool()) }
@@ -166,10 +170,11 @@ export class FileThreads {
       if (this.#growth !== null) clearTimeout(this.#growth)
       this.#growth = null
     } else if (this.#threads.size < MAX_THREADS && ![...this.#threads].some(({ job }) => job === 'starting')) {
+      const waitMs = this.#callCount <= FIRST_CALLS.count ? FIRST_CALLS.growAfterMs : GROW_AFTER_MS
       this.#growth ??= setTimeout(() => {
         this.#growth = null
         this.#start()
-      }, GROW_AFTER_MS)
+      }, waitMs)
     }
   }
 
