@@ -35,7 +35,7 @@ const read = (path: string): string => readFileSync(join(repositoryRoot, path), 
 const folderOf = (name: string): string => `packages/${name.replace('@balsa/', '')}`
 
 const SHIPPED =
-  /^(package\.json|README\.md|LICENSE|bin\/\w+\.js|dist\/bundle\/.+(\/package\.json|\.html|\.cjs|\.d\.cts)|dist\/.+\.(js|d\.ts)(\.map)?|src\/.+\.ts|proto\/.+\.proto)$/
+  /^(package\.json|README\.md|LICENSE|bin\/[\w-]+\.js|dist\/bundle\/.+(\/package\.json|\.html|\.cjs|\.d\.cts)|dist\/.+\.(js|d\.ts)(\.map)?|src\/.+\.ts|proto\/.+\.proto)$/
 const NOT_SHIPPED = /\.(test|test-support)\./
 
 /** Returns the paths that must not be in a package. */

@@ -1,3 +1,6 @@
 #!/usr/bin/env node
 // This launcher is checked in because npm links executables at install time, before dist is built.
-import '../dist/bundle/balsactl.js'
+import { enableCompileCache } from './compile-cache.js'
+
+enableCompileCache()
+await import('../dist/bundle/balsactl.js')
