@@ -22,6 +22,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/convenience-calls.test.ts',
   'packages/balsa/src/disk-testing/',
   'packages/balsa/src/embedded/corruption.test.ts',
+  'packages/balsa/src/embedded/shared/member-search.test.ts',
   'packages/balsa/src/embedded/shared/shared-store.test.ts',
   'packages/balsa/src/embedded/store-options.test.ts',
   'packages/balsa/src/etcd-watches.test.ts',
