@@ -41,7 +41,10 @@ database.prepare('replace into t values (?, ?)').run('key', 'value')
 database.prepare('select v from t where k = ?').get('key')
 database.close()`
 
-/** @typedef {{ name: string, file: string, cache: string, hostedDir: string | null, cpuMs: number[], bytes: number, beside?: Side | undefined }} Side */
+/**
+ * @typedef {{ name: string, file: string, cache: string, hostedDir: string | null, cpuMs: number[], bytes: number,
+ *   beside?: Side | undefined }} Side
+ */
 
 /** @param {string} name @param {string} program @returns {Promise<Side>} */
 async function sideOf(name, program, { isCached = false, isJoining = false } = {}) {

@@ -18,7 +18,10 @@ test('0.8.0 and this release take turns on a directory whose log is growing', as
   const openEarlier = (await import(releasedBuild('0.8.0').index)).openStore
   /** @type {string[]} */
   const written = []
-  /** Checks the earlier values, adds new ones, and returns the segments' sizes in KiB. @param {typeof openStore} open @param {string[]} values */
+  /**
+   * Checks the earlier values, adds new ones, and returns the segments' sizes in KiB.
+   * @param {typeof openStore} open @param {string[]} values
+   */
   const visit = async (open, ...values) => {
     const store = await open({ dataDir, maxClusterVersion: clusterVersionOf('0.8.0') })
     try {
