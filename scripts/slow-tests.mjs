@@ -96,6 +96,7 @@ export const SLOW_TESTS = [
   'packages/raft/src/core/core-fuzz.test.ts',
   'packages/raft/src/log/crash.test.ts',
   'packages/raft/src/log/faults.test.ts',
+  'packages/raft/src/log/growth.test.ts',
   'packages/raft/src/replica/automatic-transfer.test.ts',
   'packages/raft/src/replica/disk-machine.test.ts',
   'packages/raft/src/replica/durable.test.ts',
