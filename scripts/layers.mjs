@@ -27,7 +27,7 @@ export const PACKAGES = [
     folders: ['base', 'ports', 'space', 'core', 'wire', 'log', 'replica', 'repair', 'member', 'testing', 'internal'],
   },
   {
-    name: 'kv',
+    name: 'machine',
     layer: 1,
     isDeterministic: true,
     folders: [
@@ -40,26 +40,29 @@ export const PACKAGES = [
       'machine',
       'protocol',
       'serving',
-      'api',
-      'libraries',
-      'store',
       'salvage',
       'conformance',
       'internal',
     ],
-    // The store's interface names the types of locks, queues and mirrors.
-    importsTypes: { api: 'libraries' },
   },
   { name: 'proto', layer: 1, isDeterministic: true },
   { name: 'engine', layer: 2, isDeterministic: true },
-  { name: 'client', layer: 3, isDeterministic: true },
+  {
+    name: 'kv',
+    layer: 2,
+    isDeterministic: true,
+    folders: ['api', 'libraries', 'store', 'conformance', 'internal'],
+    // The store's interface names the types of locks, queues and mirrors.
+    importsTypes: { api: 'libraries' },
+  },
   { name: 'host', layer: 3 },
-  { name: 'service', layer: 4, isDeterministic: true },
-  { name: 'server', layer: 5, folders: ['base', 'auth', 'transport', 'api', 'listener', 'config', 'member', 'internal'] },
-  { name: 'sim', layer: 5, isDeterministic: true },
-  { name: 'console', layer: 6 },
-  { name: 'playground', layer: 6 },
-  { name: 'balsa', layer: 7 },
+  { name: 'client', layer: 4, isDeterministic: true },
+  { name: 'service', layer: 5, isDeterministic: true },
+  { name: 'server', layer: 6, folders: ['base', 'auth', 'transport', 'api', 'listener', 'config', 'member', 'internal'] },
+  { name: 'sim', layer: 6, isDeterministic: true },
+  { name: 'console', layer: 7 },
+  { name: 'playground', layer: 7 },
+  { name: 'balsa', layer: 10 },
 ]
 
 export const LINT_FILE = '.oxlintrc.layers.json'

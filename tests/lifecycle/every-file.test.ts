@@ -8,7 +8,7 @@ import { expect, it } from 'vitest'
 import { checkFiles } from '../../packages/balsa/src/cli/doctor/directory.js'
 import { listCheckpoints } from '../../packages/engine/src/internal/index.js'
 import { tablesIn } from '../../packages/host/src/storage/engine-files.js'
-import { VersionReader } from '../../packages/kv/src/mvcc/reader.js'
+import { VersionReader } from '../../packages/machine/src/mvcc/reader.js'
 import { DIRECTORY, MemoryNode, TrackedFiles } from './memory-node.js'
 
 const FIRST_SEED = Number(process.env.BALSA_SEED ?? 1)

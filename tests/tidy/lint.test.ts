@@ -31,11 +31,11 @@ const SAMPLES: readonly (readonly [string, string, string | null])[] = [
   ['raft/src/core/*.ts', "export type { A } from '../log/a.js'", 'no-restricted-imports'],
   ['raft/src/replica/forwarding/*.ts', "export type { A } from '../../repair/a.js'", 'no-restricted-imports'],
   ['raft/src/repair/*.ts', "export type { A } from '../replica/a.js'", null],
-  ['kv/src/model/*.ts', "import type { A } from '../mvcc/a.js'\nexport type B = A[]", 'no-restricted-imports'],
+  ['machine/src/model/*.ts', "import type { A } from '../mvcc/a.js'\nexport type B = A[]", 'no-restricted-imports'],
   ['kv/src/api/calls/*.ts', "export type { A } from '../../conformance/a.js'", 'no-restricted-imports'],
   ['kv/src/api/*.ts', "import type { A } from '../libraries/a.js'\nexport type B = A[]", null],
   ['kv/src/api/*.ts', "export { a } from '../libraries/a.js'", 'no-restricted-imports'],
-  ['kv/src/mvcc/*.ts', "export type { A } from '../model/a.js'", null],
+  ['machine/src/mvcc/*.ts', "export type { A } from '../model/a.js'", null],
 ]
 
 it(`${LINT_FILE} matches the table of layers, as \`npm run fix\` writes it`, () => {

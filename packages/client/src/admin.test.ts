@@ -1,4 +1,5 @@
-import type { LeaderRequest, StoreAnswer } from '@balsa/kv'
+import type { StoreAnswer } from '@balsa/kv'
+import type { LeaderRequest } from '@balsa/machine/internal'
 import { asMemberId } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { Admin } from './admin.js'

@@ -1,4 +1,5 @@
-import type { AdminAnswer, AlarmsView, CallOptions, LeaderRequest, MembersView, StoreAnswer } from '@balsa/kv'
+import type { AlarmsView, CallOptions, MembersView, StoreAnswer } from '@balsa/kv'
+import type { AdminAnswer, LeaderRequest } from '@balsa/machine/internal'
 import { BalsaError, type MembershipChange } from '@balsa/raft'
 
 /** Options of {@link Admin.changeMembership}. */

@@ -1,5 +1,5 @@
+import type { DecodedRequest } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import type { DecodedRequest } from '@balsa/kv'
 import { describe, expect, it, vi } from 'vitest'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 

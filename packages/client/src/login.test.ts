@@ -1,4 +1,4 @@
-import type { DecodedRequest } from '@balsa/kv'
+import type { DecodedRequest } from '@balsa/machine/internal'
 import { describe, expect, it } from 'vitest'
 import { type ScriptedMember, ScriptedCluster } from './scripted-cluster.test-support.js'
 

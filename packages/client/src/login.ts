@@ -1,4 +1,4 @@
-import type { Credentials } from '@balsa/kv'
+import type { Credentials } from '@balsa/machine/internal'
 
 /** Name and password of a user. */
 export interface Login {

@@ -1,4 +1,4 @@
-import { YIELDS } from '@balsa/kv/internal'
+import { YIELDS } from '@balsa/machine/internal'
 import { expect, it } from 'vitest'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 

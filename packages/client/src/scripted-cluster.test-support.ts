@@ -1,16 +1,4 @@
-import {
-  type AppliedCommand,
-  asIndex,
-  asTerm,
-  BalsaError,
-  ByteWriter,
-  CLIENT_MAGIC,
-  type Connection,
-  FrameDecoder,
-  ManualClock,
-  MemoryStreams,
-  SeededRandom,
-} from '@balsa/raft'
+import type { MemberStatus } from '@balsa/kv'
 import {
   type AdminAnswer,
   type AdminRequest,
@@ -24,14 +12,26 @@ import {
   type KvAnswer,
   KvStateMachine,
   MAX_CLIENT_FRAME_BYTES,
-  type MemberStatus,
   type ServerResponse,
   Turns,
   type Welcome,
   WatchStreams,
   wireError,
   writeResponse,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
+import {
+  type AppliedCommand,
+  asIndex,
+  asTerm,
+  BalsaError,
+  ByteWriter,
+  CLIENT_MAGIC,
+  type Connection,
+  FrameDecoder,
+  ManualClock,
+  MemoryStreams,
+  SeededRandom,
+} from '@balsa/raft'
 import { Client, type ClientOptions } from './client.js'
 
 /** A stand-in checksum. The real CRC-32 comes from the host package. */

@@ -1,5 +1,5 @@
 /** Converts between bytes and lossless text notations, for showing and editing keys and values. */
-import { bytesEqual, keyFromString, keyToString } from '@balsa/kv'
+import { bytesEqual, keyFromString, keyToString } from '@balsa/machine/internal'
 
 /** The bytes converted per call, because JavaScript engines limit the number of arguments. */
 const CHUNK_BYTES = 8192

@@ -1,4 +1,5 @@
-import { type KeyRange, prefixRange } from '@balsa/kv'
+import { prefixRange } from '@balsa/kv'
+import type { KeyRange } from '@balsa/machine/internal'
 import { beginsWith, fromBase64, toBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'
 import { leaseId } from './leases.js'

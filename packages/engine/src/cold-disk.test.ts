@@ -1,4 +1,11 @@
-import { type Command, encodeCommand, keyFromString as bytes, KvStateMachine, PLAIN_RANGE, type TxnOperation } from '@balsa/kv'
+import {
+  type Command,
+  encodeCommand,
+  keyFromString as bytes,
+  KvStateMachine,
+  PLAIN_RANGE,
+  type TxnOperation,
+} from '@balsa/machine/internal'
 import { asIndex, asTerm, type Clock, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { open } from './engine.test-support.js'

@@ -1,5 +1,4 @@
-import { Scheduler } from '@balsa/kv'
-import type { Steps } from '@balsa/kv/internal'
+import { Scheduler, type Steps } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Crc32, type FileSystem } from '@balsa/raft'
 
 const KiB = 1024

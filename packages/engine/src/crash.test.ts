@@ -1,4 +1,4 @@
-import { MemoryBackend, TABLES } from '@balsa/kv'
+import { MemoryBackend, TABLES } from '@balsa/machine/internal'
 import { BalsaError, CRASH_MODES, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { expect, test } from 'vitest'
 import { hasCode } from './context.js'

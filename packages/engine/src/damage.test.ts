@@ -1,4 +1,4 @@
-import { keyFromString, TABLES, type TableReader } from '@balsa/kv'
+import { keyFromString, TABLES, type TableReader } from '@balsa/machine/internal'
 import { ByteWriter, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { describe, expect, test } from 'vitest'
 import { hasCode } from './context.js'

@@ -1,5 +1,5 @@
 /** The state machine on the engine, which writes sessions and counters only when it needs them. */
-import { type Backend, type Command, encodeCommand, KvStateMachine, MemoryBackend, TABLES, type TableReader } from '@balsa/kv'
+import { type Backend, type Command, encodeCommand, KvStateMachine, MemoryBackend, TABLES, type TableReader } from '@balsa/machine/internal'
 import { type AppliedCommand, asIndex, asTerm, ManualClock, MemoryFileSystem, type SeededRandom } from '@balsa/raft'
 import { expect, it, vi } from 'vitest'
 import { ALL, dump, forSeeds, idle, open, randomValue, send, stillClock, textOf } from './engine.test-support.js'

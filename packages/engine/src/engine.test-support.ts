@@ -1,5 +1,5 @@
 import { crc32 as zlibCrc32 } from 'node:zlib'
-import { type Backend, TABLES, type Table, type TableReader, type WriteBatch } from '@balsa/kv'
+import { type Backend, TABLES, type Table, type TableReader, type WriteBatch } from '@balsa/machine/internal'
 import { type Clock, type MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import type { EngineFiles, EngineLimits } from './context.js'
 import { Engine, type EngineOptions } from './engine.js'

@@ -1,4 +1,4 @@
-import { backendConformance } from '@balsa/kv/conformance'
+import { backendConformance } from '@balsa/machine/internal'
 import { ManualClock, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { describe, expect, test } from 'vitest'
 import { ALL, dump, filesOf, fill, idle, open, pathsOf, randomBatch, send, TINY } from './engine.test-support.js'

@@ -17,7 +17,7 @@ import {
   type Table,
   type TableReader,
   type WriteBatch,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { BalsaError, type IncomingState, invariant, messageOf, type SharedState } from '@balsa/raft'
 import { Context, type EngineFiles, hasCode, type Progress, stopped } from './context.js'
 import { createDirectory, findManifest, removeLeftovers, segmentNames, stagedName } from './files/directory.js'

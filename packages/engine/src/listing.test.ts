@@ -9,7 +9,7 @@ import {
   type RangeRequest,
   SORT_TARGETS,
   type TxnOperation,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { asIndex, asTerm, MemoryFileSystem } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { countValueReads, locate, markedValue } from './counted-reads.test-support.js'

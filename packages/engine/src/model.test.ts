@@ -7,7 +7,7 @@ import {
   keyFromString,
   MemoryBackend,
   type TableReader,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { asIndex, asTerm, MemoryFileSystem, type SeededRandom } from '@balsa/raft'
 import { expect, test } from 'vitest'
 import {

@@ -1,4 +1,4 @@
-import { type Command, encodeCommand, KvStateMachine, MemoryBackend, TABLES, type TableReader } from '@balsa/kv'
+import { type Command, encodeCommand, KvStateMachine, MemoryBackend, TABLES, type TableReader } from '@balsa/machine/internal'
 import { asIndex, asTerm, MemoryFileSystem, type SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { ALL, forSeeds, open, randomValue, textOf } from './engine.test-support.js'

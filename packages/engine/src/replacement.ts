@@ -1,4 +1,4 @@
-import type { BackendReplacement, ByteString, Table } from '@balsa/kv'
+import type { BackendReplacement, ByteString, Table } from '@balsa/machine/internal'
 import { invariant } from '@balsa/raft'
 import { stopped } from './context.js'
 import { MANIFEST, writeManifest } from './files/manifest.js'

@@ -1,4 +1,4 @@
-import type { Steps } from '@balsa/kv/internal'
+import type { Steps } from '@balsa/machine/internal'
 import { type Context, hasCode } from './context.js'
 import type { Manifest } from './files/manifest.js'
 import { SegmentSet } from './files/segment-set.js'

@@ -3,7 +3,7 @@
  *
  *     "BALSASEG" | u32 manifest length | manifest | the segments, in the manifest's order
  */
-import { bytesEqual } from '@balsa/kv'
+import { bytesEqual } from '@balsa/machine/internal'
 import { ByteWriter, type FileHandle, type IncomingState, type SharedState } from '@balsa/raft'
 import { type Context, corrupt } from './context.js'
 import { stagedName } from './files/directory.js'

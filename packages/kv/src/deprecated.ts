@@ -11,7 +11,7 @@ export type {
 } from './api/calls/backend.js'
 export {
   /** @deprecated Internal. */ refusalError,
-} from './model/refusal-error.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ prefixRange,
   /** @deprecated Internal. */ restOf,
@@ -52,14 +52,14 @@ export {
   /** @deprecated Internal. */ type Role,
   /** @deprecated Internal. */ ROOT,
   /** @deprecated Internal. */ type User,
-} from './model/auth-state.js'
+} from '@balsa/machine/internal'
 export type {
   /** @deprecated Internal. */ Authorizer,
   /** @deprecated Internal. */ Principal,
-} from './auth/authorizer.js'
+} from '@balsa/machine/internal'
 export type {
   /** @deprecated Internal. */ Guard,
-} from './auth/guard.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type Backend,
   /** @deprecated Internal. */ type BackendDisk,
@@ -77,78 +77,78 @@ export {
   /** @deprecated Internal. */ type TableReader,
   /** @deprecated Internal. */ TABLES,
   /** @deprecated Internal. */ type WriteBatch,
-} from './backend/backend.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ bytesEqual,
   /** @deprecated Internal. */ type ByteString,
   /** @deprecated Internal. */ compareBytes,
   /** @deprecated Internal. */ keyFromString,
   /** @deprecated Internal. */ keyToString,
-} from './backend/byte-string.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ MemoryBackend,
-} from './backend/memory-backend.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ OrderedMap,
   /** @deprecated Internal. */ type OrderedMapEntry,
   /** @deprecated Internal. */ type OrderedMapReader,
-} from './backend/ordered-map.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ Page,
-} from './backend/page.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ demandEntry,
   /** @deprecated Internal. */ ReaderSnapshot,
   /** @deprecated Internal. */ ReadThrough,
-} from './backend/read-through.js'
+} from '@balsa/machine/internal'
 export type {
   /** @deprecated Internal. */ HashMark,
-} from './machine/hash-marks.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type ImportedChange,
   /** @deprecated Internal. */ type ImportedState,
   /** @deprecated Internal. */ importState,
-} from './machine/import-state.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ KvStateMachine,
   /** @deprecated Internal. */ type KvStateMachineOptions,
   /** @deprecated Internal. */ type LongCommands,
-} from './machine/kv-state-machine.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ LeaderDuty,
   /** @deprecated Internal. */ type LeaderDutyOptions,
   /** @deprecated Internal. */ type LeaderDutyReplica,
-} from './machine/leader-duty.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ storedClusterVersion,
-} from './machine/machine-tables.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ Upkeep,
   /** @deprecated Internal. */ type UpkeepCluster,
   /** @deprecated Internal. */ type UpkeepMachine,
   /** @deprecated Internal. */ type UpkeepReplica,
-} from './machine/maintenance.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type RebaseOptions,
   /** @deprecated Internal. */ rebaseSnapshot,
   /** @deprecated Internal. */ recoveryCommands,
   /** @deprecated Internal. */ type RevisionBump,
-} from './machine/rebase.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ readSnapshotHead,
   /** @deprecated Internal. */ SNAPSHOT_HEAD_BYTES,
   /** @deprecated Internal. */ type SnapshotHead,
-} from './machine/snapshot-head.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ clientAnswer,
   /** @deprecated Internal. */ inSlices,
   /** @deprecated Internal. */ outcomeBytes,
-} from './protocol/client-answers.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ featureUnavailable,
   /** @deprecated Internal. */ MAX_CLUSTER_VERSION,
   /** @deprecated Internal. */ MIN_CLUSTER_VERSION,
-} from './model/cluster-version.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type AdvanceCommand,
   /** @deprecated Internal. */ type AlarmCommand,
@@ -179,10 +179,10 @@ export {
   /** @deprecated Internal. */ type TxnCommand,
   /** @deprecated Internal. */ type WriteCommand,
   /** @deprecated Internal. */ type WriteStamp,
-} from './model/command.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ parseCounter,
-} from './model/counter.js'
+} from '@balsa/machine/internal'
 export type {
   /** @deprecated Internal. */ AnswerOf,
   /** @deprecated Internal. */ GetAnswer,
@@ -203,7 +203,7 @@ export type {
   /** @deprecated Internal. */ TxnAnswer,
   /** @deprecated Internal. */ TxnQuery,
   /** @deprecated Internal. */ TxnReading,
-} from './model/kv-queries.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ CLIENT_NONCE_BYTES,
   /** @deprecated Internal. */ COUNTED_KEY_BYTES,
@@ -248,7 +248,7 @@ export {
   /** @deprecated Internal. */ SWEPT_BLOCKS_PER_ADVANCE,
   /** @deprecated Internal. */ SWEPT_BLOCKS_PER_COMMAND,
   /** @deprecated Internal. */ SWEPT_BYTES_AT_ONCE,
-} from './model/limits.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type CommandResult,
   /** @deprecated Internal. */ hashResult,
@@ -260,23 +260,23 @@ export {
   /** @deprecated Internal. */ responseBytesOf,
   /** @deprecated Internal. */ writeMetadata,
   /** @deprecated Internal. */ writeResult,
-} from './model/result.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ saysFull,
-} from './model/alarms.js'
+} from '@balsa/machine/internal'
 export type {
   /** @deprecated Internal. */ Epoch,
   /** @deprecated Internal. */ HistoryPosition,
   /** @deprecated Internal. */ HistoryVerdict,
-} from './mvcc/cluster-state.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type OperationOutcome,
   /** @deprecated Internal. */ type TxnOutcome,
-} from './model/txn.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ behindKey,
   /** @deprecated Internal. */ behindLease,
-} from './mvcc/lease-pages.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ boundsOf,
   /** @deprecated Internal. */ type KeyRange,
@@ -284,14 +284,14 @@ export {
   /** @deprecated Internal. */ type RangeRequest,
   /** @deprecated Internal. */ type RangeResult,
   /** @deprecated Internal. */ SORT_TARGETS,
-} from './model/key-range.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type KeyEntry,
   /** @deprecated Internal. */ type KeyRecord,
-} from './model/key-record.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ behindPrefix,
-} from './mvcc/table-keys.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type AppendOperation,
   /** @deprecated Internal. */ canWrite,
@@ -308,7 +308,7 @@ export {
   /** @deprecated Internal. */ txnBytes,
   /** @deprecated Internal. */ type TxnOperation,
   /** @deprecated Internal. */ txnRefusal,
-} from './model/txn.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type AdminAnswer,
   /** @deprecated Internal. */ type AdminRequest,
@@ -342,22 +342,22 @@ export {
   /** @deprecated Internal. */ writeRequest,
   /** @deprecated Internal. */ type WriteRequest,
   /** @deprecated Internal. */ writeResponse,
-} from './protocol/index.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ Scheduler,
   /** @deprecated Internal. */ type SchedulerClock,
   /** @deprecated Internal. */ type WorkClass,
-} from './scheduling/scheduler.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ PULL_BYTES,
   /** @deprecated Internal. */ TURN_BYTES,
   /** @deprecated Internal. */ Turns,
-} from './scheduling/turns.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type WatchConnection,
   /** @deprecated Internal. */ type WatchService,
   /** @deprecated Internal. */ WatchStreams,
-} from './serving/watch-streams.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ deliveredBytes,
   /** @deprecated Internal. */ EventJournal,
@@ -372,4 +372,4 @@ export {
   /** @deprecated Internal. */ type WatchLimits,
   /** @deprecated Internal. */ type WatchRequest,
   /** @deprecated Internal. */ type WatchSource,
-} from './watch/index.js'
+} from '@balsa/machine/internal'

@@ -27,7 +27,7 @@ export type {
   WindowOptions,
   WithTtl,
 } from './api/store.js'
-export type { JsonInput, JsonOf } from './model/json.js'
+export type { JsonInput, JsonOf } from '@balsa/machine/internal'
 export type { JsonEvent, StartWatchOptions, Watch } from './api/store-types.js'
 export type {
   AddedJob,
@@ -89,10 +89,10 @@ export {
   type WatchOptions,
   type WriteOptions,
 } from './api/store-types.js'
-export { MAX_KEY_BYTES, MAX_REQUEST_BYTES } from './model/limits.js'
-export type { KeyMetadata } from './model/result.js'
-export type { AlarmKind, RaisedAlarm } from './model/alarms.js'
-export type { SortTarget } from './model/key-range.js'
+export { MAX_KEY_BYTES, MAX_REQUEST_BYTES } from '@balsa/machine/internal'
+export type { KeyMetadata } from '@balsa/machine/internal'
+export type { AlarmKind, RaisedAlarm } from '@balsa/machine/internal'
+export type { SortTarget } from '@balsa/machine/internal'
 export type {
   AlarmDetail,
   AlarmsView,
@@ -104,6 +104,6 @@ export type {
   MemberStatus,
   MemberSummary,
   MembersView,
-} from './protocol/index.js'
+} from '@balsa/machine/internal'
 
 export * from './deprecated.js'

@@ -1,5 +1,5 @@
 import { Client } from '@balsa/client'
-import { type AuthChange, type Guard, refusalError, type WatchRequest } from '@balsa/kv'
+import { type AuthChange, type Guard, refusalError, type WatchRequest } from '@balsa/machine/internal'
 import { BalsaError, crc32 } from '@balsa/raft'
 import { holdSyncs } from 'virtual-cluster'
 import { describe, expect, it } from 'vitest'

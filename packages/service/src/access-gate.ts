@@ -6,7 +6,7 @@
  * One exception keeps stale reads available in a cluster without authentication: a member that finds no leader, and whose own state has
  * authentication disabled, serves that state. The gate closes again when a leader appears, until the member has caught up.
  */
-import type { Guard, GuardedWatcher } from '@balsa/kv'
+import type { Guard, GuardedWatcher } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Replica, type Timer } from '@balsa/raft'
 import { notRecovered, RECOVERY } from '@balsa/raft/internal'
 

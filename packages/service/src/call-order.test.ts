@@ -1,5 +1,5 @@
 import process from 'node:process'
-import { MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { SeededRandom } from '@balsa/raft'
 import { checkCallOrder, MODEL_KEYS } from 'call-order-model'
 import { expect, it } from 'vitest'

@@ -1,6 +1,6 @@
 /** A client that was frozen for longer than its session lasts, while its connection died. */
 import { Client } from '@balsa/client'
-import { MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { type Clock, crc32, type Dialer } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'

@@ -1,4 +1,4 @@
-import { keyFromString, ROOT } from '@balsa/kv'
+import { keyFromString, ROOT } from '@balsa/machine/internal'
 import { expect, it } from 'vitest'
 import { memberOf } from 'virtual-cluster'
 import { ServiceCluster } from './service-cluster.test-support.js'

@@ -1,6 +1,6 @@
 /** Offers each kind of call at ten times its capacity, over a round trip of 40 ms. The rate of successes must not fall. */
 import { Client, type ClientOptions } from '@balsa/client'
-import { MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { type BalsaError, type Clock, crc32, type Dialer } from '@balsa/raft'
 import { capacityOf, offer } from 'overload'
 import { holdSyncs } from 'virtual-cluster'

@@ -1,14 +1,7 @@
 import { Client, ServerConnection } from '@balsa/client'
-import {
-  type CommandResult,
-  type KvAnswer,
-  type KvQuery,
-  KvStateMachine,
-  LocalBackend,
-  SessionStore,
-  type SessionStoreOptions,
-} from '@balsa/kv'
+import { LocalBackend, SessionStore, type SessionStoreOptions } from '@balsa/kv'
 import { CachingBackend } from '@balsa/kv/internal'
+import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
 import { type Clock, crc32, invariant, MemoryFileSystem, MemoryStreams, type TransportHandlers } from '@balsa/raft'
 import type { RunContext } from '@balsa/raft/internal'
 import { CLUSTER_ID, memberOf, VirtualCluster } from 'virtual-cluster'

@@ -1,5 +1,4 @@
-import type { CommandResult, KvAnswer, KvQuery, KvStateMachine } from '@balsa/kv'
-import type { RetentionSetting } from '@balsa/kv/internal'
+import type { CommandResult, KvAnswer, KvQuery, KvStateMachine, RetentionSetting } from '@balsa/machine/internal'
 import { type Clock, type Crc32, DEFAULT_ELECTION_TIMEOUT_MS, type Dialer, type MemberId, type Random, type Replica } from '@balsa/raft'
 import type { ClientLimits } from './native/client-limits.js'
 import { anonymousOnly, type Authenticator } from './ports/authenticator.js'

@@ -1,6 +1,7 @@
 /** What waits without a deadline either keeps working, or says why it cannot. */
 import { Client, ServerConnection } from '@balsa/client'
-import { LocalBackend, MAX_CLUSTER_VERSION, SessionStore, type Store } from '@balsa/kv'
+import { LocalBackend, SessionStore, type Store } from '@balsa/kv'
+import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { crc32, type Dialer } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'

@@ -3,7 +3,7 @@
 
 const WATCHES = ['packages/raft/src/member/watches.test.ts']
 const CONVERSION = ['packages/host/src/legacy/conversion.test.ts']
-const EXPIRY = ['packages/kv/src/machine/key-expiry.test.ts']
+const EXPIRY = ['packages/machine/src/machine/key-expiry.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const applications = [
@@ -34,19 +34,19 @@ export const applications = [
   {
     key: 'U5',
     title: 'a restart gives an expiring key the grace period of a lease',
-    patches: [['kv/mvcc/leases', "hasRule(version, 'keyExpiry') && isKeyLease(lease.id)", 'false']],
+    patches: [['machine/mvcc/leases', "hasRule(version, 'keyExpiry') && isKeyLease(lease.id)", 'false']],
     tests: EXPIRY,
   },
   {
     key: 'U6',
     title: 'a write revives an expired key',
-    patches: [['kv/mvcc/lease-writes', '[...named, ...ofKeys]', 'named']],
+    patches: [['machine/mvcc/lease-writes', '[...named, ...ofKeys]', 'named']],
     tests: EXPIRY,
   },
   {
     key: 'U7',
     title: 'a read returns an expired key',
-    patches: [['kv/machine/store-reads', 'this.#hasExpired(record.lease, timeMs, time)', 'false']],
+    patches: [['machine/machine/store-reads', 'this.#hasExpired(record.lease, timeMs, time)', 'false']],
     tests: ['packages/service/src/store/read-clock.test.ts'],
   },
   {

@@ -7,7 +7,7 @@ export const clients = [
     title: 'a repeated write is executed again',
     patches: [
       [
-        'kv/machine/sessions',
+        'machine/machine/sessions',
         '\n            return { answer };',
         ' {\n            session.results.delete(stamp.sequence);\n            this.#results -= 1;\n            this.#responseBytes -= responseBytesOf(answer);\n        }',
       ],
@@ -17,7 +17,7 @@ export const clients = [
   {
     key: 'G2',
     title: 'the responses of sessions are kept in memory only, not in snapshots',
-    patches: [['kv/machine/snapshot-codec', 'results.set(sequence, readResult(reader));', 'readResult(reader);']],
+    patches: [['machine/machine/snapshot-codec', 'results.set(sequence, readResult(reader));', 'readResult(reader);']],
     swarm: ['snapshots', 'default'],
   },
   {
@@ -25,7 +25,7 @@ export const clients = [
     title: 'sessions expire by the member’s own clock',
     patches: [
       [
-        'kv/machine/kv-state-machine',
+        'machine/machine/kv-state-machine',
         'this.#sessions.advance(entry.timeMs);',
         'this.#sessions.advance(Math.floor(this.#clock === null ? entry.timeMs : this.#clock.now()));',
       ],
@@ -43,25 +43,25 @@ export const clients = [
     title: 'a write with an unknown session recreates that session',
     patches: [
       [
-        'kv/machine/sessions',
+        'machine/machine/sessions',
         "const session = this.#use(stamp.session);\n        if (session === null)\n            return { refused: 'SESSION_EXPIRED' };",
         "let session = this.#use(stamp.session);\n        if (session === null) {\n            const old = this.#sessions.get(stamp.session);\n            if (old !== undefined)\n                this.#remove(old);\n            this.#add({ owner: this.#owner, id: stamp.session, nonce: String(stamp.session).padStart(16, '0').slice(-16), ttlMs: 1000, lastActiveMs: this.#timeMs, firstUnanswered: 1, results: new Map() });\n            session = this.#use(stamp.session);\n        }",
       ],
     ],
     swarm: ['sessions', 'default'],
-    tests: ['packages/kv/src/machine/sessions.test.ts'],
+    tests: ['packages/machine/src/machine/sessions.test.ts'],
   },
   {
     key: 'G5',
     title: 'a session keeps only its newest response, and returns it for earlier requests too',
     patches: [
       [
-        'kv/machine/sessions',
+        'machine/machine/sessions',
         'session.results.set(stamp.sequence, result);\n        this.#results += 1;',
         'this.#results += 1 - session.results.size;\n        session.results.clear();\n        session.results.set(stamp.sequence, result);',
       ],
       [
-        'kv/machine/sessions',
+        'machine/machine/sessions',
         'const answer = session.results.get(stamp.sequence);',
         'const [newest] = session.results;\n        const answer = newest !== undefined && stamp.sequence <= newest[0] ? newest[1] : undefined;',
       ],
@@ -194,9 +194,9 @@ export const clients = [
   {
     key: 'H6',
     title: 'a snapshot is built without yielding to the event loop',
-    patches: [['kv/scheduling/pacing', 'if (nowMs - sliceStartMs < sliceMs)', 'if (true)']],
+    patches: [['machine/scheduling/pacing', 'if (nowMs - sliceStartMs < sliceMs)', 'if (true)']],
     swarm: [],
-    tests: ['packages/kv/src/machine/kv-state-machine.test.ts'],
+    tests: ['packages/machine/src/machine/kv-state-machine.test.ts'],
   },
   {
     key: 'H7',
@@ -217,9 +217,9 @@ export const clients = [
     key: 'H9',
     title: 'a command of a newer version is skipped',
     patches: [
-      ['kv/model/command', "if (error instanceof BalsaError && error.code === 'MALFORMED')\n            return null;", 'return null;'],
+      ['machine/model/command', "if (error instanceof BalsaError && error.code === 'MALFORMED')\n            return null;", 'return null;'],
     ],
     swarm: [],
-    tests: ['packages/kv/src/machine/kv-state-machine.test.ts'],
+    tests: ['packages/machine/src/machine/kv-state-machine.test.ts'],
   },
 ]

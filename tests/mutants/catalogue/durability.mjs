@@ -179,7 +179,7 @@ export const durability = [
     title: 'a write takes effect although its compare fails',
     patches: [
       [
-        'kv/mvcc/mvcc-store',
+        'machine/mvcc/mvcc-store',
         "if (!holds)\n            return { type: 'compareFailed'",
         "if (!holds && record === undefined)\n            written(this.#versions.put(key, command.value, 0n));\n        if (!holds)\n            return { type: 'compareFailed'",
       ],
@@ -191,7 +191,7 @@ export const durability = [
     title: 'a session’s TTL is randomized during apply',
     patches: [
       [
-        'kv/machine/sessions',
+        'machine/machine/sessions',
         'Math.max(MIN_SESSION_TTL_MS, ttlMs));',
         'Math.max(MIN_SESSION_TTL_MS, ttlMs + Math.floor(Math.random() * 100)));',
       ],

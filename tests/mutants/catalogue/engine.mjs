@@ -93,7 +93,7 @@ export const engine = [
   {
     key: 'T14b',
     title: 'a checkpoint keeps the results that were acknowledged since the previous one',
-    patches: [['kv/machine/session-changes', 'dropped.push(sequence);', '']],
+    patches: [['machine/machine/session-changes', 'dropped.push(sequence);', '']],
     swarm: ['sessions', 'disk', 'snapshots'],
   },
   {

@@ -95,7 +95,7 @@ export const liveness = [
   {
     key: 'L10',
     title: 'a TTL in milliseconds is taken for seconds',
-    patches: [['kv/mvcc/leases', 'deadlineMs: timeMs + ttlMs', 'deadlineMs: timeMs + ttlMs * 1000']],
+    patches: [['machine/mvcc/leases', 'deadlineMs: timeMs + ttlMs', 'deadlineMs: timeMs + ttlMs * 1000']],
     swarm: ['drills'],
   },
   {
@@ -113,13 +113,13 @@ export const liveness = [
   {
     key: 'L13',
     title: 'the cluster version can rise only at an election',
-    patches: [['kv/machine/leader-duty', 'if (version <= before)', 'if (true)']],
+    patches: [['machine/machine/leader-duty', 'if (version <= before)', 'if (true)']],
     swarm: ['upgrade'],
   },
   {
     key: 'L14',
     title: 'maintenance polls without a pause',
-    patches: [['kv/machine/maintenance', 'return this.#schedulePoll(waitMs);', 'return this.#schedulePoll(0);']],
+    patches: [['machine/machine/maintenance', 'return this.#schedulePoll(waitMs);', 'return this.#schedulePoll(0);']],
     swarm: ['drills'],
   },
   {

@@ -51,7 +51,7 @@ export const logSpace = [
   {
     key: 'LS8',
     title: 'a restart forgets the age of the revisions',
-    patches: [['kv/mvcc/cluster-state', 'writeAgeSpans(writer, ages)', 'writeAgeSpans(writer, [])']],
-    tests: ['packages/kv/src/machine/retention.test.ts'],
+    patches: [['machine/mvcc/cluster-state', 'writeAgeSpans(writer, ages)', 'writeAgeSpans(writer, [])']],
+    tests: ['packages/machine/src/machine/retention.test.ts'],
   },
 ]

@@ -194,7 +194,7 @@ export const reads = [
     title: 'the value cache misses all but the first key of a range delete',
     patches: [
       [
-        'kv/mvcc/writer',
+        'machine/mvcc/writer',
         'this.#changes?.changed(key);',
         'if (this.#place === 1 || (flags & EventFlag.deletion) === 0) this.#changes?.changed(key);',
       ],
@@ -204,7 +204,7 @@ export const reads = [
   {
     key: 'VC2',
     title: 'the value cache serves an expired key until it is deleted',
-    patches: [['kv/machine/batched-gets', 'latestMs <= liveUntilMs && ', '']],
+    patches: [['machine/machine/batched-gets', 'latestMs <= liveUntilMs && ', '']],
     swarm: ['cache'],
   },
   {
@@ -212,7 +212,7 @@ export const reads = [
     title: 'the value cache survives a snapshot from the leader',
     patches: [
       [
-        'kv/machine/kv-state-machine',
+        'machine/machine/kv-state-machine',
         'this.#journal.changes.allChanged();\n            this.watches.restored();',
         'this.watches.restored();',
       ],

@@ -1,9 +1,9 @@
 // @ts-check
 /** Bugs in the reservations of busy keys. */
 
-const TABLE = 'kv/machine/reservations'
+const TABLE = 'machine/machine/reservations'
 const ROUND = 'kv/api/updates/update-round'
-const OF_MEMBER = ['packages/kv/src/machine/reservations.test.ts']
+const OF_MEMBER = ['packages/machine/src/machine/reservations.test.ts']
 const OF_CLUSTER = ['packages/service/src/competing-updates.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */

@@ -23,7 +23,7 @@ export const safety = [
   {
     key: 'I3',
     title: 'the state becomes durable before the log',
-    patches: [['kv/machine/durable-state', 'backend.limitDurability(index)', 'undefined']],
+    patches: [['machine/machine/durable-state', 'backend.limitDurability(index)', 'undefined']],
     swarm: ['late'],
   },
   {
@@ -71,7 +71,7 @@ export const safety = [
   {
     key: 'I9',
     title: 'a lease expires after half its TTL',
-    patches: [['kv/mvcc/leases', 'deadlineMs: timeMs + ttlMs', 'deadlineMs: timeMs + Math.floor(ttlMs / 2)']],
+    patches: [['machine/mvcc/leases', 'deadlineMs: timeMs + ttlMs', 'deadlineMs: timeMs + Math.floor(ttlMs / 2)']],
     swarm: ['drills'],
   },
   {
@@ -91,7 +91,7 @@ export const safety = [
     title: 'the result of an increment is not kept for retries',
     patches: [
       [
-        'kv/machine/command-executor',
+        'machine/machine/command-executor',
         'const result = this.#executeChecked(writes, command, index);',
         "const result = this.#executeChecked(writes, command, index);\nif (command.type === 'increment') return result;",
       ],

@@ -48,7 +48,7 @@ export const service = [
   {
     key: 'S7',
     title: 'read permission also allows writes',
-    patches: [['kv/auth/authorizer', "write: boundsFor('read')", "write: boundsFor('')"]],
+    patches: [['machine/auth/authorizer', "write: boundsFor('read')", "write: boundsFor('')"]],
     swarm: ['access'],
   },
   {
@@ -67,43 +67,43 @@ export const service = [
   {
     key: 'S10',
     title: 'any user may make admin changes',
-    patches: [['kv/auth/authorizer', 'this.#allowed(principal, () => false)', 'this.#allowed(principal, () => true)']],
+    patches: [['machine/auth/authorizer', 'this.#allowed(principal, () => false)', 'this.#allowed(principal, () => true)']],
     swarm: ['access'],
   },
   {
     key: 'S11',
     title: 'a version 2 command is admitted at cluster version 1',
-    patches: [['kv/machine/admission', 'if (required > version)', 'if (false)']],
+    patches: [['machine/machine/admission', 'if (required > version)', 'if (false)']],
     swarm: ['upgrade'],
   },
   {
     key: 'S12',
     title: 'the cluster version rises as soon as one member supports it',
-    patches: [['kv/machine/leader-duty', 'Math.min(maxClusterVersion, ...peers)', 'Math.max(...peers)']],
+    patches: [['machine/machine/leader-duty', 'Math.min(maxClusterVersion, ...peers)', 'Math.max(...peers)']],
     swarm: ['upgrade'],
   },
   {
     key: 'S13',
     title: 'a member that is down counts as upgraded',
-    patches: [['kv/machine/leader-duty', 'isNewCluster ? maxClusterVersion : clusterVersion', 'maxClusterVersion']],
+    patches: [['machine/machine/leader-duty', 'isNewCluster ? maxClusterVersion : clusterVersion', 'maxClusterVersion']],
     swarm: ['upgrade'],
   },
   {
     key: 'S14',
     title: 'the session id is the log index, as in 0.1.0',
-    patches: [['kv/machine/command-executor', 'epoch === undefined ? index :', 'true ? index :']],
+    patches: [['machine/machine/command-executor', 'epoch === undefined ? index :', 'true ? index :']],
     swarm: ['recreated'],
   },
   {
     key: 'S15',
     title: 'a client accepts every cluster history as its own',
-    patches: [['kv/protocol/history', "verdict === 'same' || verdict === 'unknown'", 'true']],
+    patches: [['machine/protocol/history', "verdict === 'same' || verdict === 'unknown'", 'true']],
     swarm: ['recreated'],
   },
   {
     key: 'S16',
     title: 'a new epoch is not announced on open connections',
-    patches: [['kv/protocol/history', 'this.#announced.epoch === this.#source.epoch', 'true']],
+    patches: [['machine/protocol/history', 'this.#announced.epoch === this.#source.epoch', 'true']],
     swarm: ['elections'],
   },
   {

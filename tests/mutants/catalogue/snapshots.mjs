@@ -88,8 +88,8 @@ export const snapshots = [
     key: 'C7',
     title: 'snapshots leave the sessions out',
     patches: [
-      ['kv/machine/snapshot-codec', 'for (const session of cut.sessions.sessions) {', 'for (const session of []) {'],
-      ['kv/machine/snapshot-codec', 'block.writer.varint(cut.sessions.sessions.length);', 'block.writer.varint(0);'],
+      ['machine/machine/snapshot-codec', 'for (const session of cut.sessions.sessions) {', 'for (const session of []) {'],
+      ['machine/machine/snapshot-codec', 'block.writer.varint(cut.sessions.sessions.length);', 'block.writer.varint(0);'],
     ],
     swarm: ['snapshots', 'default'],
   },

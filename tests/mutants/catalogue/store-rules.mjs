@@ -5,7 +5,7 @@ export const storeRules = [
   {
     key: 'O1',
     title: 'a write is applied before the one that precedes it in its session',
-    patches: [['kv/machine/sessions', 'stamp.isOrdered === true && !isNext', 'false']],
+    patches: [['machine/machine/sessions', 'stamp.isOrdered === true && !isNext', 'false']],
     swarm: ['store', 'default'],
   },
   {
@@ -23,25 +23,25 @@ export const storeRules = [
   {
     key: 'O4',
     title: 'a range shows expired keys that wait for their deletion',
-    patches: [['kv/mvcc/walks', 'entries.length > 1 && !this.#expiry.hasBacklog', 'true']],
+    patches: [['machine/mvcc/walks', 'entries.length > 1 && !this.#expiry.hasBacklog', 'true']],
     swarm: ['store', 'default'],
   },
   {
     key: 'O5',
     title: 'a transaction that writes sees expired keys',
-    patches: [['kv/mvcc/execute-txn', 'Expiry.inCommand(reader.tables, cluster, context.timeMs)', 'null']],
+    patches: [['machine/mvcc/execute-txn', 'Expiry.inCommand(reader.tables, cluster, context.timeMs)', 'null']],
     swarm: ['store', 'default'],
   },
   {
     key: 'O5b',
     title: 'a read at an earlier revision takes a replaced lease for an expired one',
-    patches: [['kv/mvcc/expiry', 'deletion?.superseded === undefined', 'true']],
+    patches: [['machine/mvcc/expiry', 'deletion?.superseded === undefined', 'true']],
     swarm: ['store', 'default'],
   },
   {
     key: 'O5c',
     title: 'a key that was deleted in time vanishes from earlier revisions at its deadline',
-    patches: [['kv/mvcc/writer', 'cause = EventFlag.unexpired', 'cause = 0']],
+    patches: [['machine/mvcc/writer', 'cause = EventFlag.unexpired', 'cause = 0']],
     swarm: ['store', 'default'],
   },
   {
@@ -63,7 +63,7 @@ export const storeRules = [
     title: 'an expiring key outlives its TTL by half',
     patches: [
       [
-        'kv/mvcc/lease-writes',
+        'machine/mvcc/lease-writes',
         'this.#set(this.#freeKeyLease(), ttlMs, timeMs + ttlMs)',
         'this.#set(this.#freeKeyLease(), ttlMs, timeMs + 1.5 * ttlMs)',
       ],
@@ -73,14 +73,14 @@ export const storeRules = [
   {
     key: 'O7',
     title: 'a step of a long read ends by keys and bytes only',
-    patches: [['kv/scheduling/step-timer', 'const STEP_MS = 2;', 'const STEP_MS = Infinity;']],
+    patches: [['machine/scheduling/step-timer', 'const STEP_MS = 2;', 'const STEP_MS = Infinity;']],
     tests: ['packages/engine/src/cold-disk.test.ts'],
   },
   {
     key: 'O8',
     title: 'a read at an earlier revision lists every key that was ever deleted',
-    patches: [['kv/mvcc/deleted-keys', 'this.#search !== null && !this.#isComplete', 'false']],
-    tests: ['packages/kv/src/mvcc/deleted-keys.test.ts'],
+    patches: [['machine/mvcc/deleted-keys', 'this.#search !== null && !this.#isComplete', 'false']],
+    tests: ['packages/machine/src/mvcc/deleted-keys.test.ts'],
   },
   {
     key: 'O9',
@@ -116,13 +116,13 @@ export const storeRules = [
   {
     key: 'Q6',
     title: 'an update passes one that has failed, if another client has written the same value',
-    patches: [['kv/model/dependencies', "result?.type === 'txn' && result.succeeded", 'true']],
+    patches: [['machine/model/dependencies', "result?.type === 'txn' && result.succeeded", 'true']],
     tests: ['packages/kv/src/api/order/call-order.test.ts'],
   },
   {
     key: 'Q7',
     title: 'a write that was sent early passes an earlier one that the cluster has skipped',
-    patches: [['kv/machine/sessions', '!hasRun(resultOf(follows))', 'false']],
+    patches: [['machine/machine/sessions', '!hasRun(resultOf(follows))', 'false']],
     tests: ['packages/kv/src/api/order/call-order.test.ts'],
   },
   {

@@ -1,6 +1,7 @@
 /** What the adapters for other libraries have in common. */
 import { createHash } from 'node:crypto'
-import { MAX_LEASE_TTL_MS, type Namespace } from '@balsa/kv'
+import type { Namespace } from '@balsa/kv'
+import { MAX_LEASE_TTL_MS } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { type AdapterStore, inNamespace, lineFor, promisedNamespace, type WhenOpen } from './promised-store.js'
 

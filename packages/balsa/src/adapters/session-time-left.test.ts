@@ -1,5 +1,5 @@
 /** A session's renewal depends on the time that its member says is left. */
-import { MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import type { SessionData } from 'express-session'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { ServiceCluster } from '../../../service/src/service-cluster.test-support.js'

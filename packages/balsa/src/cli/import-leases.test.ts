@@ -1,4 +1,4 @@
-import { keyLeaseId } from '@balsa/kv/internal'
+import { keyLeaseId } from '@balsa/machine/internal'
 import { expect, it } from 'vitest'
 import { ImportLeases } from './import-leases.js'
 

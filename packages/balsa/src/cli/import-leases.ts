@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import type { KeyValueStore } from '@balsa/kv'
-import { isKeyLease, keyLeaseId } from '@balsa/kv/internal'
+import { isKeyLease, keyLeaseId } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import type { ImportRecord } from './import-record.js'
 

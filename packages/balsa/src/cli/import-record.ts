@@ -1,4 +1,5 @@
-import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, LARGE_REQUEST_BYTES } from '@balsa/kv'
+import { MAX_KEY_BYTES } from '@balsa/kv'
+import { MAX_LEASE_TTL_MS, LARGE_REQUEST_BYTES } from '@balsa/machine/internal'
 import { decodeBytes } from './bytes.js'
 import { UsageError } from './text.js'
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { Login } from '@balsa/client'
 import type { Connect } from '@balsa/host/internal'
-import type { LockLedger } from '@balsa/kv/internal'
+import type { LockLedger } from '@balsa/machine/internal'
 import { isFormat, type OutputFormat, OUTPUT_FORMATS } from './output.js'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'

@@ -1,4 +1,4 @@
-import type { ReadMode } from '@balsa/kv'
+import type { ReadMode } from '@balsa/machine/internal'
 import { readDuration } from './options.js'
 import { UsageError } from './text.js'
 

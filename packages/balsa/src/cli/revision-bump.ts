@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '@balsa/host'
-import { MAX_BUMPED_REVISION, recoveryCommands } from '@balsa/kv'
+import { MAX_BUMPED_REVISION, recoveryCommands } from '@balsa/machine/internal'
 import { wholeNumber } from './selection.js'
 import { UsageError } from './text.js'
 

@@ -7,7 +7,7 @@
  */
 import { rmSync, statSync, utimesSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { isLockLease } from '@balsa/kv/internal'
+import { isLockLease } from '@balsa/machine/internal'
 import { invariant } from '@balsa/raft'
 import type { Member } from '@balsa/server'
 import { type LedgerFile, listLedgers, TOUCH_INTERVAL_MS } from './lock-ledger.js'

@@ -12,7 +12,7 @@
 import { readdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '@balsa/host'
-import { drawLockLease, isLockLease, type LockLedger } from '@balsa/kv/internal'
+import { drawLockLease, isLockLease, type LockLedger } from '@balsa/machine/internal'
 import { syncName } from '../restore/sync-name.js'
 
 /** The file's time may be this much older than the last grant. */

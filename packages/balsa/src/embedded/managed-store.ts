@@ -1,14 +1,7 @@
 import { NodeClock, NodeRandom } from '@balsa/host'
-import {
-  DEFAULT_TXN_OPERATIONS,
-  LocalBackend,
-  type LocalMember,
-  type MemberDetail,
-  SessionStore,
-  type SessionStoreOptions,
-  type StoreBackend,
-} from '@balsa/kv'
-import { CachingBackend, drawIncarnationToken, Incarnation, type LockLedger } from '@balsa/kv/internal'
+import { LocalBackend, type LocalMember, type MemberDetail, SessionStore, type SessionStoreOptions, type StoreBackend } from '@balsa/kv'
+import { CachingBackend } from '@balsa/kv/internal'
+import { DEFAULT_TXN_OPERATIONS, drawIncarnationToken, Incarnation, type LockLedger } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'
 import type { ManagementRequest } from './management.js'

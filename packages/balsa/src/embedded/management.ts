@@ -1,6 +1,7 @@
 /** The management calls of an embedded store. They run on the member's thread, so arguments and results are plain data. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { AdminAnswer, AdminRequest, MemberDetail } from '@balsa/kv'
+import type { MemberDetail } from '@balsa/kv'
+import type { AdminAnswer, AdminRequest } from '@balsa/machine/internal'
 import { asMemberId, BalsaError, invariant, type MembershipChange } from '@balsa/raft'
 import type { Member as ServerMember } from '@balsa/server'
 import type { StoreStatus } from './management-types.js'

@@ -1,5 +1,5 @@
 import { NodeRandom } from '@balsa/host'
-import { drawIncarnationToken, Incarnation } from '@balsa/kv/internal'
+import { drawIncarnationToken, Incarnation } from '@balsa/machine/internal'
 import { AbandonedLocks } from './abandoned-locks.js'
 import { FileLedger } from './lock-ledger.js'
 import type { MemberHandle } from './managed-store.js'

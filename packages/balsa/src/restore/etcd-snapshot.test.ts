@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { type KeyEntry, KvStateMachine, PLAIN_RANGE } from '@balsa/kv'
+import { type KeyEntry, KvStateMachine, PLAIN_RANGE } from '@balsa/machine/internal'
 import { afterAll, expect, it } from 'vitest'
 import { isBolt } from './bolt-file.js'
 import { convertEtcdSnapshot, inspectEtcdSnapshot } from './etcd-snapshot.js'

@@ -22,7 +22,7 @@ import {
   type Role,
   type SnapshotHead,
   type User,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { authpb, mvccpb, Reader } from '@balsa/proto'
 import { BalsaError } from '@balsa/raft'
 import { BoltFile } from './bolt-file.js'

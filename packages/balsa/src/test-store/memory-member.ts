@@ -1,6 +1,6 @@
 /** A single node that runs the production lifecycle, state machine and request path, with in-memory I/O and a frozen clock. */
 import { crc32, NodeRandom } from '@balsa/host'
-import { encodeCommand, KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/kv'
+import { encodeCommand, KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/machine/internal'
 import { DEFAULT_ELECTION_TIMEOUT_MS, MemoryFileSystem } from '@balsa/raft'
 import { Lifecycle, type MemberFront } from '@balsa/raft/internal'
 import { DEFAULT_IDENTITY, soleMember, VERSION } from '@balsa/server'

@@ -1,5 +1,5 @@
 import { openGuarded } from '@balsa/host/internal'
-import { DEFAULT_TXN_OPERATIONS, MAX_LEASE_TTL_MS, MAX_SESSION_TTL_MS } from '@balsa/kv'
+import { DEFAULT_TXN_OPERATIONS, MAX_LEASE_TTL_MS, MAX_SESSION_TTL_MS } from '@balsa/machine/internal'
 import { BalsaError, checkOptions } from '@balsa/raft'
 import { ManagedStore } from '../embedded/managed-store.js'
 import { type OpenStoreOptions, requirePositiveLimits } from '../embedded/store-options.js'

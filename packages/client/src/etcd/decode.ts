@@ -1,14 +1,14 @@
 /** Converts etcd responses to the store's result types. */
+import type { KeyMetadata } from '@balsa/kv'
 import {
   keyToString,
   type KeyEntry,
-  type KeyMetadata,
   type KeyRecord,
   type OperationOutcome,
   type Txn,
   type TxnOperation,
   type TxnOutcome,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import type { RangeResponse, ResponseHeader, ResponseOp, TxnResponse } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError } from '@balsa/raft'

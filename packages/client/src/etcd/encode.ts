@@ -6,7 +6,7 @@ import {
   SORT_TARGETS,
   type Txn,
   type TxnOperation,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import {
   Compare_CompareTarget,
   type CompareInit,

@@ -1,7 +1,7 @@
 /** Maps etcd's errors to BalsaError. The messages are part of etcd's API: its own clients match on them. */
-import { refusalError } from '@balsa/kv'
-import { BalsaError, type ErrorCode } from '@balsa/raft'
+import { refusalError } from '@balsa/machine/internal'
 import { GrpcCode } from '@balsa/proto/grpc-code'
+import { BalsaError, type ErrorCode } from '@balsa/raft'
 import { type GrpcStatus } from '../grpc/grpc-status.js'
 
 /** etcd errors which guarantee that the request had no effect. */

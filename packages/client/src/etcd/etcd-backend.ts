@@ -1,16 +1,14 @@
-import {
-  type Attempt,
-  type AttemptHandlers,
-  type BackendListener,
-  type Command,
-  decodeCommand,
-  type StoreAnswer,
-  type StoreBackend,
-  type StoreRequest,
-  type WatchAttempt,
-  type WatchHandlers,
-  type WatchRequest,
+import type {
+  Attempt,
+  AttemptHandlers,
+  BackendListener,
+  StoreAnswer,
+  StoreBackend,
+  StoreRequest,
+  WatchAttempt,
+  WatchHandlers,
 } from '@balsa/kv'
+import { type Command, decodeCommand, type WatchRequest } from '@balsa/machine/internal'
 import { ClusterService } from '@balsa/proto/etcdserverpb'
 import { BalsaError, type Clock } from '@balsa/raft'
 import type { GrpcChannel } from '../grpc/grpc-channel.js'

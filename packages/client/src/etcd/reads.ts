@@ -1,3 +1,4 @@
+import { restOf, type StoreAnswer } from '@balsa/kv'
 import {
   type ClientQuery,
   type ClientQueryAnswer,
@@ -9,9 +10,7 @@ import {
   type RangeAnswer,
   type RangeRequest,
   type ReadMode,
-  restOf,
-  type StoreAnswer,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { KVService, LeaseService, type RangeResponse } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import { entryOf, rangeResult, recordOf, revisionOf, txnOutcome } from './decode.js'

@@ -1,5 +1,5 @@
 /** Tests the calls that depend on the order of their writes, which etcd does not keep. */
-import { bytesEqual } from '@balsa/kv'
+import { bytesEqual } from '@balsa/machine/internal'
 import {
   decodeLeaseGrantRequest,
   encodeLeaseGrantResponse,

@@ -1,4 +1,5 @@
-import { deliveredBytes, refusalError, type StoreEvent, type WatchAttempt, type WatchHandlers, type WatchRequest } from '@balsa/kv'
+import type { WatchAttempt, WatchHandlers } from '@balsa/kv'
+import { deliveredBytes, refusalError, type StoreEvent, type WatchRequest } from '@balsa/machine/internal'
 import {
   decodeWatchResponse,
   encodeWatchRequest,
@@ -7,10 +8,10 @@ import {
   type WatchResponse,
   WatchService,
 } from '@balsa/proto/etcdserverpb'
+import { GrpcCode } from '@balsa/proto/grpc-code'
 import { type Event, Event_EventType } from '@balsa/proto/mvccpb'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import type { ChannelCall, GrpcChannel } from '../grpc/grpc-channel.js'
-import { GrpcCode } from '@balsa/proto/grpc-code'
 import { recordOf } from './decode.js'
 import { errorOfAnswer, errorOfStatus, refusalIn } from './errors.js'
 import { retryAfter } from './unary.js'

@@ -9,7 +9,7 @@ import {
   requiredVersion,
   type Txn,
   type TxnOperation,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { KVService, LeaseService } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError } from '@balsa/raft'

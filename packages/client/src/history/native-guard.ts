@@ -1,4 +1,5 @@
 /** Checks, over the native protocol, that a server continues the history that the client has seen. */
+import type { StoreAnswer, StoreRequest } from '@balsa/kv'
 import {
   type ClientQuery,
   type ClientQueryAnswer,
@@ -6,11 +7,9 @@ import {
   MAX_PAGE_BYTES,
   PLAIN_RANGE,
   refusalError,
-  type StoreAnswer,
-  type StoreRequest,
   type WatchedEvents,
   type WatchRequest,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
 import type { RequestFilter, ServerConnection, Unnumbered } from '../connection.js'
 import { asRefusal, HistoryGate } from './history-gate.js'

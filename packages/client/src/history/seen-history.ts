@@ -1,13 +1,12 @@
+import type { StoreAnswer, StoreRequest } from '@balsa/kv'
 import {
   decodeCommand,
   type EpochId,
   type HistoryCheckpoint,
   keyFromString,
-  type StoreAnswer,
-  type StoreRequest,
   type WatchedEvents,
   type WatchRequest,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 
 /** The reads that check a server's history if it has no epochs. A `fresh` read is linearizable. */

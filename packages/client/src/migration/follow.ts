@@ -1,5 +1,5 @@
 /** Watches the source for changes, and groups them by revision. */
-import type { KeyRange } from '@balsa/kv'
+import type { KeyRange } from '@balsa/machine/internal'
 import { WatchService, type WatchCreateRequestInit } from '@balsa/proto/etcdserverpb'
 import { type Event, Event_EventType } from '@balsa/proto/mvccpb'
 import { BalsaError } from '@balsa/raft'

@@ -3,7 +3,8 @@
  * their mod revisions, then follows the source's changes for as long as required, and finally compares both clusters key by key at fixed
  * revisions.
  */
-import { bytesEqual, compareBytes, type KeyRange, prefixRange } from '@balsa/kv'
+import { prefixRange } from '@balsa/kv'
+import { bytesEqual, compareBytes, type KeyRange } from '@balsa/machine/internal'
 import { KVService, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError, type Clock, type Crc32, type Random } from '@balsa/raft'

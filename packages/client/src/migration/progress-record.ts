@@ -2,7 +2,7 @@
  * A migration's progress record, stored in the target. Every transaction that copies data also updates the record, on the condition that it
  * is unchanged. So an interrupted migration can resume, a transaction can be retried safely, and two migrations never mix.
  */
-import { keyFromString, keyToString } from '@balsa/kv'
+import { keyFromString, keyToString } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 
 /** The key of the progress record. It exists until the migration finishes, and is never copied. */

@@ -2,7 +2,7 @@
  * Writes changes to the target, each batch in one transaction with the progress record. A transaction succeeds only if the stored record
  * was written by the previous transaction. So pipelined transactions take effect in order and exactly once, even if responses are lost.
  */
-import { bytesEqual } from '@balsa/kv'
+import { bytesEqual } from '@balsa/machine/internal'
 import { type Compare_CompareResult, KVService, type CompareInit, type PutRequestInit, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'

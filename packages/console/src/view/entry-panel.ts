@@ -2,7 +2,7 @@
  * Callbacks of the panel that shows and edits one key. The panel's writes are conditional, so it never silently overwrites another client's
  * change.
  */
-import { bytesEqual } from '@balsa/kv'
+import { bytesEqual } from '@balsa/machine/internal'
 import { parseKey, showKey } from '../bytes.js'
 import { bestFormat, type Format, FORMATS, headOf, isCrlfText, read, write } from '../content.js'
 import { formatBytes, formatCount, formatDuration, sentence } from '../format.js'

@@ -1,5 +1,5 @@
 /** The keys screen: a page of keys with their previews, and the panel of the selected key. */
-import { bytesEqual } from '@balsa/kv'
+import { bytesEqual } from '@balsa/machine/internal'
 import { addressOf, readAddress } from '../address.js'
 import { parseKey, showKey } from '../bytes.js'
 import { formatCount, plural, sentence } from '../format.js'

@@ -8,8 +8,7 @@
  *
  * The generation is in the name of every segment. A state that replaces this one is built beside it, under a higher generation.
  */
-import { bytesEqual, keyFromString, TABLES } from '@balsa/kv'
-import { newerVersion } from '@balsa/kv/internal'
+import { bytesEqual, keyFromString, newerVersion, TABLES } from '@balsa/machine/internal'
 import { type BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import { type Context, corrupt, hasCode } from '../context.js'
 import { type Roots, readLink, writeLink } from '../tree/node.js'

@@ -7,8 +7,7 @@
  * Safety: bytes are written only if they match the checksum that this member has stored for that place. They are then the original bytes,
  * however far the peer has advanced. A torn write leaves damage, which the next attempt finds again.
  */
-import { type ByteString, TABLES, type Table } from '@balsa/kv'
-import type { Steps } from '@balsa/kv/internal'
+import { type ByteString, type Steps, type Table, TABLES } from '@balsa/machine/internal'
 import { ByteReader, ByteWriter, type StateDamage, type StatePatcher } from '@balsa/raft'
 import { type EngineFiles, hasCode } from '../context.js'
 import type { Pointer } from '../files/pointer.js'

@@ -1,5 +1,4 @@
-import { type ByteString, TABLES, type Table } from '@balsa/kv'
-import type { Steps } from '@balsa/kv/internal'
+import { type ByteString, type Steps, type Table, TABLES } from '@balsa/machine/internal'
 import { setPointer } from '../files/pointer.js'
 import type { Segment } from '../files/segment.js'
 import { isPointer, nextPart, pointerOf, segmentOf, TAG_BYTES } from '../tree/cell.js'

@@ -1,5 +1,5 @@
 /** Rewinds a stopped member's tables to an intact checkpoint. No write is lost, because the member replays its log on startup. */
-import { KvStateMachine } from '@balsa/kv'
+import { KvStateMachine } from '@balsa/machine/internal'
 import { asIndex, type AppliedCommand, type StoreOptions, surveyStore } from '@balsa/raft'
 import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
 import type { EngineFiles } from '../context.js'

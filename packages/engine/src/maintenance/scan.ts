@@ -1,6 +1,5 @@
 /** Reads a durable checkpoint from its files, bypassing the cache, and continues after corrupt data. */
-import { type ByteString, TABLES, type Table, type TableEntry } from '@balsa/kv'
-import type { Steps } from '@balsa/kv/internal'
+import { type ByteString, type Steps, type Table, type TableEntry, TABLES } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import { hasCode, type Progress } from '../context.js'
 import type { Manifest } from '../files/manifest.js'

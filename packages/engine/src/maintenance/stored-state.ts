@@ -1,4 +1,4 @@
-import type { Table, TableReader } from '@balsa/kv'
+import type { Table, TableReader } from '@balsa/machine/internal'
 import { Context, type EngineFiles, type Progress } from '../context.js'
 import { findManifest } from '../files/directory.js'
 import type { Manifest } from '../files/manifest.js'

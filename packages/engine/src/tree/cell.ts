@@ -8,8 +8,7 @@
  * The head lets a put read the old version's revisions without reading its value. The put then moves the pointer into a history cell, so
  * each value is written only once.
  */
-import { MAX_TABLE_VALUE_BYTES } from '@balsa/kv'
-import { SHARED_HEAD_BYTES } from '@balsa/kv/internal'
+import { MAX_TABLE_VALUE_BYTES, SHARED_HEAD_BYTES } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { copy, POINTER_BYTES, type Pointer, pointerAt, setPointer, setU16, u16At, u32At } from '../files/pointer.js'
 import type { SegmentSet } from '../files/segment-set.js'

@@ -1,4 +1,4 @@
-import type { ByteString, Table } from '@balsa/kv'
+import type { ByteString, Table } from '@balsa/machine/internal'
 import { Fifo } from '@balsa/raft'
 import type { Link } from './node.js'
 import { memoryOf } from './node-store.js'

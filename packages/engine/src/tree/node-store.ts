@@ -1,4 +1,4 @@
-import type { Steps } from '@balsa/kv/internal'
+import type { Steps } from '@balsa/machine/internal'
 import { ByteWriter } from '@balsa/raft'
 import { corrupt, type EngineLimits, hasCode } from '../context.js'
 import type { SegmentSet } from '../files/segment-set.js'

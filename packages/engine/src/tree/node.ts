@@ -7,7 +7,7 @@
  * A branch is stored twice, in different sectors, because losing it would lose all the leaves below it. `spacing` is the distance in bytes
  * between the two copies. A link to a leaf omits it.
  */
-import { type ByteString, keyToString } from '@balsa/kv'
+import { type ByteString, keyToString } from '@balsa/machine/internal'
 import { ByteReader, type ByteWriter } from '@balsa/raft'
 import type { Pointer } from '../files/pointer.js'
 import type { Leaf } from './leaf.js'

@@ -8,7 +8,7 @@ import {
   type TableEntry,
   type TableRange,
   type TableReader,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { HEAD_BYTES, hasHead, headOf, isSinglePointer, pointerOf, readValue, valueLength } from './cell.js'
 import { type Leaf, Position } from './leaf.js'
 import { childIndex, type Link, type Roots } from './node.js'

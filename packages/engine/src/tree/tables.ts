@@ -1,5 +1,12 @@
-import { type ByteString, demandEntry, perTable, type Table, type WriteBatch } from '@balsa/kv'
-import { isDeferrable, type SharingBatch } from '@balsa/kv/internal'
+import {
+  type ByteString,
+  demandEntry,
+  isDeferrable,
+  perTable,
+  type SharingBatch,
+  type Table,
+  type WriteBatch,
+} from '@balsa/machine/internal'
 import { invariant } from '@balsa/raft'
 import { copy } from '../files/pointer.js'
 import {

@@ -1,4 +1,4 @@
-import type { ByteString } from '@balsa/kv'
+import type { ByteString } from '@balsa/machine/internal'
 import type { Changes } from './changes.js'
 import { Leaf, Position } from './leaf.js'
 import { type Branch, childIndex, countOf, Link } from './node.js'

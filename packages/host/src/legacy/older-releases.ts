@@ -1,7 +1,6 @@
 /** Accepts an LMDB file from a leader of release 0.1.0 or 0.2.0, and locks those releases out once the cluster version rises. */
 import { type Engine, type EngineFiles, isEngineTransfer } from '@balsa/engine/internal'
-import type { BackendTransfer } from '@balsa/kv'
-import { recordedClusterVersion } from '@balsa/kv/internal'
+import { type BackendTransfer, recordedClusterVersion } from '@balsa/machine/internal'
 import type { IncomingState } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { IncomingFile } from './lmdb/incoming-file.js'

@@ -5,14 +5,14 @@ import {
   type BackendSnapshot,
   type BackendTransfer,
   type ByteString,
+  countOf,
   type OpenBatch,
   ReadThrough,
   type Table,
   type TableReader,
   TABLES,
   type WriteBatch,
-} from '@balsa/kv'
-import { countOf } from '@balsa/kv/internal'
+} from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import { freeDiskBytes } from '../fs/disk-space.js'
 import { openConverted } from '../legacy/conversion.js'

@@ -1,4 +1,4 @@
-import { type Command, encodeCommand, KvStateMachine } from '@balsa/kv'
+import { type Command, encodeCommand, KvStateMachine } from '@balsa/machine/internal'
 import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { NodeClock } from '../runtime/node-clock.js'

@@ -1,5 +1,5 @@
 import { quarantineFiles, StoredState } from '@balsa/engine/internal'
-import { storedClusterVersion } from '@balsa/kv'
+import { storedClusterVersion } from '@balsa/machine/internal'
 import { type FileSystem, removeQuarantined } from '@balsa/raft'
 import type { DataDirectory } from '../fs/data-directory.js'
 import { NodeFileSystem } from '../fs/node-file-system.js'

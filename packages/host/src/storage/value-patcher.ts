@@ -6,7 +6,7 @@
  *     response  per value that the peer has: bytes value with its checksum (lmdb/checksum.ts), which also identifies the key
  */
 import { type EngineFiles, EnginePatcher, writeName } from '@balsa/engine/internal'
-import { type ByteString, type Table, TABLES } from '@balsa/kv'
+import { type ByteString, type Table, TABLES } from '@balsa/machine/internal'
 import { ByteReader, ByteWriter, type StateDamage, type StatePatcher } from '@balsa/raft'
 import { nullIfDamaged } from '@balsa/raft/internal'
 import { openUnconverted } from '../legacy/conversion.js'

@@ -1,9 +1,6 @@
 /** The arguments and results of the store's calls. */
+import { type Consistency, type KeyMetadata, keyToString, type SortTarget } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { keyToString } from '../backend/byte-string.js'
-import type { SortTarget } from '../model/key-range.js'
-import type { Consistency } from '../protocol/read-mode.js'
-import type { KeyMetadata } from '../model/result.js'
 
 /** Bytes, or a string that is stored as UTF-8. A string with a lone surrogate is rejected with INVALID. */
 export type BytesLike = string | Uint8Array

@@ -1,3 +1,4 @@
+import type { IfJsonChanges, JsonInput, JsonOf } from '@balsa/machine/internal'
 import type { Jobs } from '../libraries/jobs/types.js'
 import type { KeyValueStore } from './key-value-store.js'
 import type {
@@ -19,7 +20,6 @@ import type {
   WriteOptions,
 } from './store-types.js'
 import type { JsonMirror, Mirror, MirrorOptions } from '../libraries/mirror/types.js'
-import type { IfJsonChanges, JsonInput, JsonOf } from '../model/json.js'
 
 /** Options of {@link Store.increment}. */
 export interface IncrementOptions extends CallOptions {

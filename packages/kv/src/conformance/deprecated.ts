@@ -4,7 +4,7 @@ export {
   /** @deprecated Internal. */ backendConformance,
   /** @deprecated Internal. */ type BackendConformanceCase,
   /** @deprecated Internal. */ type BackendFixture,
-} from './backend.js'
+} from '@balsa/machine/internal'
 export {
   /** @deprecated Internal. */ type DailyCallCase,
   /** @deprecated Internal. */ dailyCallConformance,

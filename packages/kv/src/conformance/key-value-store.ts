@@ -1,6 +1,6 @@
+import { MAX_KEY_BYTES } from '@balsa/machine/internal'
 import type { KeyValueStore } from '../api/key-value-store.js'
 import type { Selection, WatchEvent, WatchOptions } from '../api/store-types.js'
-import { MAX_KEY_BYTES } from '../model/limits.js'
 import { all, equal, refuses, shown, textOf } from './store-assertions.js'
 
 /** A conformance test for a KeyValueStore. `run` needs an empty store, and rejects on failure. */

@@ -1,5 +1,5 @@
 /** What an adapter needs of a store beyond its API: to measure time as the store does, and to finish its work before the store closes. */
-import type { Incarnation } from '../model/incarnation.js'
+import type { Incarnation } from '@balsa/machine/internal'
 
 /** Runs while the store is still open. `close()` waits for it, so it must limit its own time. */
 export type CloseTask = () => Promise<unknown>

@@ -1,6 +1,5 @@
+import { type GetsAnswer, type GetsOutcome, withValue } from '@balsa/machine/internal'
 import { invariant } from '@balsa/raft'
-import type { GetsAnswer, GetsOutcome } from '../model/kv-queries.js'
-import { withValue } from '../model/txn-codec.js'
 import { LocalBackend, type LocalChannel, type LocalMember, type LocalPorts } from './local-backend.js'
 import { type CachedGet, ValueCache } from './value-cache.js'
 

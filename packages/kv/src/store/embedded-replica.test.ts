@@ -12,10 +12,10 @@ import {
 import { describe, expect, it } from 'vitest'
 import { storeConformance } from '../conformance/key-value-store.js'
 import { type EmbeddedReplica, EmbeddedStore } from './embedded-store.js'
-import type { KvAnswer, KvQuery } from '../model/kv-queries.js'
-import { KvStateMachine } from '../machine/kv-state-machine.js'
-import { MAX_COMMAND_BYTES } from '../model/limits.js'
-import type { CommandResult } from '../model/result.js'
+import type { KvAnswer, KvQuery } from '../../../machine/src/model/kv-queries.js'
+import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
+import { MAX_COMMAND_BYTES } from '../../../machine/src/model/limits.js'
+import type { CommandResult } from '../../../machine/src/model/result.js'
 
 const id = asMemberId(1)
 const member = { id, address: 'peer', clientAddress: '', name: '' }

@@ -1,10 +1,10 @@
 import { type AppliedCommand, asIndex, asTerm, BalsaError, type ErrorCode, ManualClock, SeededRandom } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
 import { type EmbeddedReplica, EmbeddedStore, type EmbeddedStoreOptions } from './embedded-store.js'
-import type { KvAnswer, KvQuery } from '../model/kv-queries.js'
-import { KvStateMachine } from '../machine/kv-state-machine.js'
-import type { ReadMode } from '../protocol/read-mode.js'
-import type { CommandResult } from '../model/result.js'
+import type { KvAnswer, KvQuery } from '../../../machine/src/model/kv-queries.js'
+import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
+import type { ReadMode } from '../../../machine/src/protocol/read-mode.js'
+import type { CommandResult } from '../../../machine/src/model/result.js'
 
 type Fault = { readonly code: ErrorCode; readonly applied?: boolean } | 'hang'
 

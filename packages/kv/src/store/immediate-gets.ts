@@ -2,6 +2,7 @@
  * Serves gets without a request, if the member is a sole voter on this thread. Each method returns null for an invalid key, or if the get
  * must wait for an earlier call. The caller then sends the usual request, which also reports every error.
  */
+import { type ByteString, DEFAULT_TXN_OPERATIONS, keyToString } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 import { READ_AT_ONCE } from '@balsa/raft/internal'
 import type { ImmediateReader, StoreBackend } from '../api/calls/backend.js'
@@ -13,8 +14,6 @@ import { IN_TURN, ordered } from '../api/order/order-option.js'
 import { toKey } from '../api/calls/selection.js'
 import type { WithTtl } from '../api/store.js'
 import { type BytesLike, type CallOptions, KeyValue } from '../api/store-types.js'
-import { type ByteString, keyToString } from '../backend/byte-string.js'
-import { DEFAULT_TXN_OPERATIONS } from '../model/limits.js'
 import { CACHE_BYTES, complete } from './caching-backend.js'
 import { ReadSlice } from './read-slice.js'
 import { ValueCache } from './value-cache.js'

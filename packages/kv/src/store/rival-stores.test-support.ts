@@ -1,7 +1,7 @@
 import { asIndex, asTerm, BalsaError, invariant, ManualClock, SeededRandom } from '@balsa/raft'
-import { KvStateMachine } from '../machine/kv-state-machine.js'
-import { MAX_CLUSTER_VERSION } from '../model/cluster-version.js'
-import { encodeCommand } from '../model/command.js'
+import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
+import { MAX_CLUSTER_VERSION } from '../../../machine/src/model/cluster-version.js'
+import { encodeCommand } from '../../../machine/src/model/command.js'
 import { EmbeddedStore } from './embedded-store.js'
 
 export const ROUND_TRIP_MS = 10

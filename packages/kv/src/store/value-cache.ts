@@ -4,10 +4,7 @@
  * Copies lie in a ring buffer, where new ones overwrite the oldest. That bounds the memory, and gives the garbage collector no work.
  * A position counts all bytes ever written, so it shows whether its copy has been overwritten.
  */
-import type { ByteString } from '../backend/byte-string.js'
-import type { KeyRecord } from '../model/key-record.js'
-import type { BatchedGet } from '../model/kv-queries.js'
-import { KEY_SLOTS, slotOf } from '../mvcc/key-changes.js'
+import { type BatchedGet, type ByteString, KEY_SLOTS, type KeyRecord, slotOf } from '@balsa/machine/internal'
 
 /** The offsets of a copy's fields. The value follows the key. An absent key has version 0. */
 const At = { read: 0, liveUntilMs: 8, create: 16, mod: 24, version: 32, lease: 40, keyBytes: 48, valueBytes: 52, key: 56 } as const

@@ -269,7 +269,7 @@ const retry: Scenario = {
   label: 'Retry',
   title: 'A retried append is applied once',
   core: {},
-  references: [code('kv/src/machine/sessions', 'check'), test('kv/src/machine/kv-state-machine', 'exactly once')],
+  references: [code('machine/src/machine/sessions', 'check'), test('machine/src/machine/kv-state-machine', 'exactly once')],
   stages: [
     {
       text: 'x is "1". A client that gets no response cannot know whether its write happened, so it must send it again. For an append, that looks dangerous.',

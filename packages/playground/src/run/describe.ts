@@ -1,5 +1,5 @@
 /** Decodes log entries and peer messages for display. */
-import { decodeCommand } from '@balsa/kv'
+import { decodeCommand } from '@balsa/machine/internal'
 import { decodeConfiguration, decodeMessage, type Entry, EntryType, isReplicaMessage, type Message } from '@balsa/raft'
 import { MESSAGE_TYPES, decodeRepairMessage, decodeReplicaMessage, isRepairMessage } from '@balsa/raft/internal'
 import type { EntryLabel, Fields, MessageContent } from '../protocol.js'

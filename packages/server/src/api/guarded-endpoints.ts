@@ -1,4 +1,4 @@
-import { type Guard, type Principal, type RefusalCode, refusalError } from '@balsa/kv'
+import { type Guard, type Principal, type RefusalCode, refusalError } from '@balsa/machine/internal'
 import { invariant } from '@balsa/raft'
 import type { Caller, Endpoint } from './etcd/endpoint.js'
 import { etcdError, rethrow, statusOfError } from './etcd/errors.js'

@@ -1,4 +1,4 @@
-import { type AuthChange, ROOT } from '@balsa/kv'
+import { type AuthChange, ROOT } from '@balsa/machine/internal'
 import { afterAll, expect, it } from 'vitest'
 import { LocalStore } from '../api/etcd/local-store.test-support.js'
 import { Authenticator } from './authenticator.js'

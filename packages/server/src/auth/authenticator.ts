@@ -1,4 +1,4 @@
-import { type AuthState, bytesEqual, type Credentials, type Guard, type Principal, type User } from '@balsa/kv'
+import { type AuthState, bytesEqual, type Credentials, type Guard, type Principal, type User } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { randomBytes } from 'node:crypto'
 import type { JwtTokens } from './jwt-tokens.js'

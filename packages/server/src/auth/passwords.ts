@@ -13,7 +13,7 @@ import {
   SMALL_CODE_RANGE_MB,
   withoutPreloads,
 } from '@balsa/host/internal'
-import { type AuthState, bytesEqual } from '@balsa/kv'
+import { type AuthState, bytesEqual } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
 import { bcryptSource } from './bcrypt-source.js'

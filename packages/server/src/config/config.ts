@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { type Listener, parseAddress } from '@balsa/host'
-import { LARGE_REQUEST_BYTES, LARGE_TXN_OPERATIONS } from '@balsa/kv'
+import { LARGE_REQUEST_BYTES, LARGE_TXN_OPERATIONS } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import type { AutoCompactionSetting, ClientLimits } from '@balsa/service'
 import type { JwtSetting } from '../auth/jwt-tokens.js'

@@ -1,5 +1,6 @@
 /** The flags of `balsad` as data. The parser and `--help` follow this table. */
-import { DEFAULT_TXN_OPERATIONS, MAX_CLUSTER_VERSION, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { MAX_REQUEST_BYTES } from '@balsa/kv'
+import { DEFAULT_TXN_OPERATIONS, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS } from '@balsa/raft'
 import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/logger.js'

@@ -1,8 +1,8 @@
 import type { Server } from 'node:http'
 import { crc32 } from '@balsa/host'
-import { type Credentials, encodeCommand, type KeyMetadata, KvStateMachine, type QueryCaller, wireError } from '@balsa/kv'
+import type { KeyMetadata } from '@balsa/kv'
+import { type Credentials, encodeCommand, KvStateMachine, type QueryCaller, wireError } from '@balsa/machine/internal'
 import { BalsaError, CLIENT_MAGIC, ManualClock, SeededRandom } from '@balsa/raft'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import {
   type Admission,
   type ClientLimits,
@@ -13,6 +13,7 @@ import {
   type RequestHandler,
   WORKING_EVERY_MS,
 } from '@balsa/service'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ClientPort } from './client-port.js'
 import { createGrpcServer, type GrpcServer } from '../transport/grpc/grpc-server.js'
 import { createHttpServer } from './http.js'

@@ -1,5 +1,5 @@
 import { cp, readdir, rm } from 'node:fs/promises'
-import { KvStateMachine } from '@balsa/kv'
+import { KvStateMachine } from '@balsa/machine/internal'
 import { type AppliedCommand, BalsaError } from '@balsa/raft'
 import { afterEach, expect, it } from 'vitest'
 import { Member } from './member.js'

@@ -1,9 +1,9 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import { keyFromString, PLAIN_RANGE, type RangeQuery, type WriteCommand } from '@balsa/kv'
-import { freePorts } from 'test-ports'
-import { afterEach, describe, expect, it } from 'vitest'
 import { Client } from '@balsa/client'
 import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
+import { keyFromString, PLAIN_RANGE, type RangeQuery, type WriteCommand } from '@balsa/machine/internal'
+import { freePorts } from 'test-ports'
+import { afterEach, describe, expect, it } from 'vitest'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
 import type { Member } from './member.js'
 

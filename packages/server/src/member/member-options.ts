@@ -1,5 +1,5 @@
 import { formatAddress, type Listener, type TlsSource } from '@balsa/host'
-import type { KvStateMachine } from '@balsa/kv'
+import type { KvStateMachine } from '@balsa/machine/internal'
 import {
   DEFAULT_ELECTION_TIMEOUT_MS,
   DEFAULT_HEARTBEAT_INTERVAL_MS,

@@ -13,7 +13,7 @@ import {
   type Probes,
   probesOn,
 } from '@balsa/host/internal'
-import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import {
   CONNECTED,

@@ -1,4 +1,4 @@
-import type { CommandResult } from '@balsa/kv'
+import type { CommandResult } from '@balsa/machine/internal'
 import { afterEach, expect, it } from 'vitest'
 import type { Member } from './member.js'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'

@@ -1,4 +1,4 @@
-import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/kv'
+import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 import type { ReplicaSettings } from '@balsa/raft/internal'
 import type { MemberService } from '@balsa/service'

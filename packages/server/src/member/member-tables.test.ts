@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { encodeCommand } from '@balsa/kv'
+import { encodeCommand } from '@balsa/machine/internal'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { Member } from './member.js'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'

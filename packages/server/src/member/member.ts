@@ -1,5 +1,6 @@
 import { boundLogger, outsideContext } from '@balsa/host/internal'
-import type { Credentials, MemberStatus } from '@balsa/kv'
+import type { MemberStatus } from '@balsa/kv'
+import type { Credentials } from '@balsa/machine/internal'
 import type { BalsaError, MemberId } from '@balsa/raft'
 import type { Divergence, KvReplica, MemberService, MemberStore, Readiness } from '@balsa/service'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'

@@ -1,3 +1,5 @@
+import type { MemberStatus } from '@balsa/kv'
+import { encodeCommand, KvStateMachine, type AdminRequest } from '@balsa/machine/internal'
 import {
   asIndex,
   asMemberId,
@@ -11,7 +13,6 @@ import {
   type ReplicaStatus,
   SeededRandom,
 } from '@balsa/raft'
-import { encodeCommand, KvStateMachine, type AdminRequest, type MemberStatus } from '@balsa/kv'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { AdminRequests, type AdminRequestsOptions, describeAdmin } from './admin-requests.js'
 

@@ -1,4 +1,5 @@
-import type { AdminAnswer, AdminRequest, AlarmDetail, AlarmsView, HashMark, MemberStatus, MembersView } from '@balsa/kv'
+import type { AlarmDetail, AlarmsView, MemberStatus, MembersView } from '@balsa/kv'
+import type { AdminAnswer, AdminRequest, HashMark } from '@balsa/machine/internal'
 import {
   asMemberId,
   FIRST_WIDE_ID,

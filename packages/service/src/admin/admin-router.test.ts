@@ -1,4 +1,4 @@
-import { type AdminAnswer, type Principal, ROOT } from '@balsa/kv'
+import { type AdminAnswer, type Principal, ROOT } from '@balsa/machine/internal'
 import { asMemberId, type BalsaError, ManualClock, type ReplicaStatus, ZERO_INDEX } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { SILENT_LOGGER } from '../ports/logger.js'

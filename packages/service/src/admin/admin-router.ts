@@ -1,4 +1,4 @@
-import { type AdminAnswer, type AdminRequest, type Guard, type Principal, refusalError } from '@balsa/kv'
+import { type AdminAnswer, type AdminRequest, type Guard, type Principal, refusalError } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Replica } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'

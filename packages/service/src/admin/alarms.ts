@@ -1,5 +1,6 @@
 /** Combines the replicated alarms with those that this member derives itself. */
-import type { AlarmDetail, KvStats } from '@balsa/kv'
+import type { AlarmDetail } from '@balsa/kv'
+import type { KvStats } from '@balsa/machine/internal'
 import type { Divergence } from '../background/divergence-watch.js'
 
 export interface AlarmSources {

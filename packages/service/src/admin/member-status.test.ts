@@ -1,4 +1,4 @@
-import type { KvStats } from '@balsa/kv'
+import type { KvStats } from '@balsa/machine/internal'
 import { asIndex, asMemberId, asTerm, foundingConfiguration, type Member, type ReplicaStatus } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { memberStatus, statusJson } from './member-status.js'

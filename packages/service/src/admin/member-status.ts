@@ -1,4 +1,5 @@
-import type { KvStats, MembershipRole, MemberStatus, MemberSummary } from '@balsa/kv'
+import type { MembershipRole, MemberStatus, MemberSummary } from '@balsa/kv'
+import type { KvStats } from '@balsa/machine/internal'
 import { type Configuration, formatId, type MemberId, type ReplicaStatus } from '@balsa/raft'
 import { roleOf } from '@balsa/raft/internal'
 import type { Divergence } from '../background/divergence-watch.js'

@@ -1,4 +1,4 @@
-import type { AdminAnswer, HashMark } from '@balsa/kv'
+import type { AdminAnswer, HashMark } from '@balsa/machine/internal'
 import { asMemberId, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { DivergenceWatch } from './divergence-watch.js'

@@ -5,7 +5,7 @@
  * A member is wrong if a majority of the voters that hold data agree with each other and differ from it. Merely differing from most members
  * is not enough: if all states differed, every member would discard its own state.
  */
-import type { AdminAnswer, HashMark } from '@balsa/kv'
+import type { AdminAnswer, HashMark } from '@balsa/machine/internal'
 import { BalsaError, type Clock, formatId, type MemberId, type Random, type Timer } from '@balsa/raft'
 import type { Logger } from '../ports/logger.js'
 

@@ -1,12 +1,11 @@
 /**
  * Counts cluster downtime toward the TTLs of expiring keys. Each leader logs the wall time once a majority of the voters agrees on it. It
  * keeps asking them, and logs the time again when the majority's clocks jump, or the next leader would take that jump for an outage. The
- * state machine derives the downtime from those entries (kv/mvcc/key-clock.ts).
+ * state machine derives the downtime from those entries (machine/mvcc/key-clock.ts).
  *
  * The peer call "clock" has an empty request, and the response is a varint of Unix ms.
  */
-import { type Command, encodeCommand, requiredVersion } from '@balsa/kv'
-import { MAX_CLOCK_SKEW_MS } from '@balsa/kv/internal'
+import { type Command, encodeCommand, MAX_CLOCK_SKEW_MS, requiredVersion } from '@balsa/machine/internal'
 import { ByteReader, ByteWriter, type MemberId, type Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type { ServiceSettings } from '../service-options.js'

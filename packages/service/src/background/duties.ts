@@ -1,4 +1,4 @@
-import { type LeaderDuty, Upkeep } from '@balsa/kv'
+import { type LeaderDuty, Upkeep } from '@balsa/machine/internal'
 import { type Configuration, invariant, isDamage, type MemberId } from '@balsa/raft'
 import { FAIL, LostLogError } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'

@@ -1,4 +1,4 @@
-import { type Command, encodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { type Command, encodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import {
   asIndex,
   asMemberId,

@@ -6,8 +6,7 @@
  *
  * Only members of release 0.5.0 send 0 and read the response.
  */
-import { decodeCommand, type KvStateMachine } from '@balsa/kv'
-import { addsData } from '@balsa/kv/internal'
+import { addsData, decodeCommand, type KvStateMachine } from '@balsa/machine/internal'
 import { BalsaError, ByteReader, ByteWriter, type Clock, formatId, invariant, type MemberId, type Replica } from '@balsa/raft'
 import { FAIL, type SpaceKeeper, type SpaceNeed, type SpaceUser, StorageEvent } from '@balsa/raft/internal'
 import type { Logger } from '../ports/logger.js'

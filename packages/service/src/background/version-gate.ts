@@ -1,4 +1,4 @@
-import { LeaderDuty } from '@balsa/kv'
+import { LeaderDuty } from '@balsa/machine/internal'
 import type { Timer } from '@balsa/raft'
 import type { ServiceSettings } from '../service-options.js'
 

@@ -1,5 +1,5 @@
 import { Socket } from 'node:net'
-import { Scheduler, TURN_BYTES } from '@balsa/kv'
+import { Scheduler, TURN_BYTES } from '@balsa/machine/internal'
 import { expect, it } from 'vitest'
 import { ReadThrottle } from './read-throttle.js'
 

@@ -1,4 +1,4 @@
-import { type Scheduler, TURN_BYTES } from '@balsa/kv'
+import { type Scheduler, TURN_BYTES } from '@balsa/machine/internal'
 import { Fifo } from '@balsa/raft'
 
 /** Backlogged input is consumed in parts of this size, which hold a few hundred small requests. */

@@ -1,6 +1,16 @@
 /** Implements etcd's watch stream independently of its encoding, so that the simulator can run it too. */
-import type { GuardedWatcher, RefusalCode, StoreEvent, Turns, WatchDelivery, Watches, WatchRequest } from '@balsa/kv'
-import { MAX_REQUEST_BYTES, PULL_BYTES, TURN_BYTES } from '@balsa/kv'
+import { MAX_REQUEST_BYTES } from '@balsa/kv'
+import {
+  type GuardedWatcher,
+  PULL_BYTES,
+  type RefusalCode,
+  type StoreEvent,
+  TURN_BYTES,
+  type Turns,
+  type WatchDelivery,
+  type Watches,
+  type WatchRequest,
+} from '@balsa/machine/internal'
 import { type Clock, messageOf, type Timer } from '@balsa/raft'
 
 export class Watch {

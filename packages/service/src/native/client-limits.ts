@@ -1,5 +1,5 @@
-import { MAX_CLIENT_FRAME_BYTES } from '@balsa/kv'
 import { MAX_WATCHES } from '@balsa/kv/internal'
+import { MAX_CLIENT_FRAME_BYTES } from '@balsa/machine/internal'
 
 /** Limits per client connection and per member. Times are in ms, sizes in bytes. */
 export interface ClientLimits {

@@ -14,7 +14,7 @@ import {
   type Welcome,
   wireError,
   writeResponse,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import {
   BalsaError,
   ByteWriter,

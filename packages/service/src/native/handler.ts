@@ -1,4 +1,12 @@
-import type { Credentials, DecodedRequest, HistorySource, QueryCaller, ServerResponse, WatchService, Welcome } from '@balsa/kv'
+import type {
+  Credentials,
+  DecodedRequest,
+  HistorySource,
+  QueryCaller,
+  ServerResponse,
+  WatchService,
+  Welcome,
+} from '@balsa/machine/internal'
 import type { GATE } from '../access-gate.js'
 import type { MemberStore } from '../store/member-store.js'
 

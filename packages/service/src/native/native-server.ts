@@ -1,4 +1,4 @@
-import { Scheduler } from '@balsa/kv'
+import { Scheduler } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Crc32, type Random, type Timer } from '@balsa/raft'
 import { RequestMemory } from '../flow/request-memory.js'
 import { sweepEvery } from '../flow/sweeper.js'

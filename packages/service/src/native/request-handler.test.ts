@@ -1,14 +1,13 @@
+import type { Consistency, MemberStatus } from '@balsa/kv'
 import {
   type AdminAnswer,
   type CommandResult,
-  type Consistency,
   encodeCommand,
   type KvAnswer,
   type KvQuery,
-  type MemberStatus,
   type QueryCaller,
   type WriteRequest,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { asMemberId, BalsaError, ManualClock, type ReadOptions, type ReplicaStatus, ZERO_INDEX } from '@balsa/raft'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { DEFAULT_REQUEST_LIMITS } from '../store/request-limits.js'

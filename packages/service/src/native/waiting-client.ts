@@ -1,4 +1,4 @@
-import type { QueryCaller } from '@balsa/kv'
+import type { QueryCaller } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 
 /** The interval between progress frames for a long query: a fifth of the client's default attempt timeout. */

@@ -1,4 +1,4 @@
-import { encodeCommand, keyFromString } from '@balsa/kv'
+import { encodeCommand, keyFromString } from '@balsa/machine/internal'
 import type { PacketView } from '@balsa/raft'
 import { MESSAGE_TYPES, replicaMessageType } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'

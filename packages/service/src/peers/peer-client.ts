@@ -1,14 +1,13 @@
+import type { MemberStatus, StoreAnswer } from '@balsa/kv'
 import {
   type AdminAnswer,
   type AdminRequest,
   type CommandResult,
   decodeResponse,
   errorFromWire,
-  type MemberStatus,
   type Principal,
   type ServerResponse,
-  type StoreAnswer,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { BalsaError, type MemberId, type Replica } from '@balsa/raft'
 import { describeId, hasRule, termBound } from '@balsa/raft/internal'
 import { describeAdmin } from '../admin/admin-requests.js'

@@ -6,7 +6,7 @@
  *
  * The callee authorizes the user again. The caller may lag, or be a witness, which does not know that authentication is enabled.
  */
-import { type AdminRequest, decodeRequest, type Principal, type ServerResponse, writeRequest, writeResponse } from '@balsa/kv'
+import { type AdminRequest, decodeRequest, type Principal, type ServerResponse, writeRequest, writeResponse } from '@balsa/machine/internal'
 import { BalsaError, ByteReader, ByteWriter, FRAME_HEADER_BYTES, type Replica } from '@balsa/raft'
 import type { RequestHandler } from '../native/handler.js'
 

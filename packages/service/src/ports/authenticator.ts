@@ -1,4 +1,4 @@
-import { type Credentials, type Guard, refusalError } from '@balsa/kv'
+import { type Credentials, type Guard, refusalError } from '@balsa/machine/internal'
 
 /** Establishes who a client is. The replicated state decides what that user may do. */
 export interface Authenticator {

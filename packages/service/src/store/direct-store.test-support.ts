@@ -1,4 +1,5 @@
-import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine, type MemberStatus } from '@balsa/kv'
+import type { MemberStatus } from '@balsa/kv'
+import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
 import { type AgedAnswer, asIndex, asTerm, invariant } from '@balsa/raft'
 import type { ClientCommand, MemberStore, ReadOptions } from './member-store.js'
 

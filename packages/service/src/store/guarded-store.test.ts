@@ -1,4 +1,4 @@
-import { type AuthChange, ROOT } from '@balsa/kv'
+import { type AuthChange, ROOT } from '@balsa/machine/internal'
 import { beforeEach, expect, it } from 'vitest'
 import { DirectStore } from './direct-store.test-support.js'
 import { GuardedStore } from './guarded-store.js'

@@ -1,3 +1,4 @@
+import type { MemberStatus } from '@balsa/kv'
 import {
   type AnswerOf,
   type Authorizer,
@@ -7,13 +8,12 @@ import {
   type GuardedWatcher,
   type KvAnswer,
   type KvQuery,
-  type MemberStatus,
   type Principal,
   type RefusalCode,
   refusalError,
   type Watches,
   type WatchRequest,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import type { AgedAnswer, BalsaError } from '@balsa/raft'
 import { type AccessGate, GATE } from '../access-gate.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'

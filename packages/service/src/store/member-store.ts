@@ -1,4 +1,5 @@
-import type { AnswerOf, Command, CommandResult, KvQuery, MemberStatus, ReadMode, Watches } from '@balsa/kv'
+import type { MemberStatus } from '@balsa/kv'
+import type { AnswerOf, Command, CommandResult, KvQuery, ReadMode, Watches } from '@balsa/machine/internal'
 import type { AgedAnswer, BalsaError } from '@balsa/raft'
 
 export interface StoreCallOptions {

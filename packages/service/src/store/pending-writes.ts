@@ -2,7 +2,7 @@
  * Tracks the session writes that this member has proposed and not yet applied. A client's retry waits for the first proposal instead of
  * adding a log entry. The session table would discard the duplicate too, but only after every member had written it to disk.
  */
-import { bytesEqual, type WriteStamp } from '@balsa/kv'
+import { bytesEqual, type WriteStamp } from '@balsa/machine/internal'
 import { BalsaError, type Clock, invariant, NumberMap, type Timer } from '@balsa/raft'
 
 /** The minimum interval between scans for expired callers. A deadline may fire this much late. */

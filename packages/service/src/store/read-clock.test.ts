@@ -1,4 +1,5 @@
-import { keyFromString, type Store } from '@balsa/kv'
+import type { Store } from '@balsa/kv'
+import { keyFromString } from '@balsa/machine/internal'
 import { BalsaError, ManualClock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'

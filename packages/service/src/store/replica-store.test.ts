@@ -1,13 +1,13 @@
+import type { MemberStatus } from '@balsa/kv'
 import {
   type CommandResult,
   keyFromString,
   type KvAnswer,
   KvStateMachine,
-  type MemberStatus,
   PLAIN_RANGE,
   type RangeQuery,
   type WriteCommand,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { asIndex, asMemberId, asTerm, BalsaError, ManualClock, type MemberId, type ReplicaStatus } from '@balsa/raft'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { ReplicaStore, type ReplicaStoreOptions } from './replica-store.js'

@@ -1,4 +1,4 @@
-import type { Txn } from '@balsa/kv'
+import type { Txn } from '@balsa/machine/internal'
 import { describe, expect, it } from 'vitest'
 import { DEFAULT_REQUEST_LIMITS, excessOf, excessOfTxn } from './request-limits.js'
 

@@ -1,4 +1,5 @@
-import { type Command, DEFAULT_TXN_OPERATIONS, listRefusal, MAX_REQUEST_BYTES, payloadBytes, type Txn } from '@balsa/kv'
+import { MAX_REQUEST_BYTES } from '@balsa/kv'
+import { type Command, DEFAULT_TXN_OPERATIONS, listRefusal, payloadBytes, type Txn } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 
 /** The limits of one request. The member that receives the request enforces them. */

@@ -1,4 +1,12 @@
-import { type Command, type CommandResult, encodeCommand, keyFromString, keyToString, KvStateMachine, type Txn } from '@balsa/kv'
+import {
+  type Command,
+  type CommandResult,
+  encodeCommand,
+  keyFromString,
+  keyToString,
+  KvStateMachine,
+  type Txn,
+} from '@balsa/machine/internal'
 import { asIndex, asTerm, BalsaError, type CallOptions, ManualClock, type Proposed } from '@balsa/raft'
 import { beforeEach, expect, it } from 'vitest'
 import { WriteAdmission } from './write-admission.js'

@@ -1,4 +1,4 @@
-import type { Command, CommandResult, KvStateMachine, WriteStamp } from '@balsa/kv'
+import type { Command, CommandResult, KvStateMachine, WriteStamp } from '@balsa/machine/internal'
 import { BalsaError, type Clock, invariant, type Proposed, type Replica, type Timer } from '@balsa/raft'
 import type { RoutedCallOptions } from './member-store.js'
 import { PendingWrites } from './pending-writes.js'

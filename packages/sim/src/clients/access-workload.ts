@@ -1,5 +1,5 @@
 import type { Client } from '@balsa/client'
-import type { AuthChange } from '@balsa/kv'
+import type { AuthChange } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { type Actor, type Authorization, GUARDED_KEY, GUEST } from '../invariants/authorization.js'
 import { violate } from '../invariants/violate.js'

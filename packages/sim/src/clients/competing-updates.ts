@@ -1,5 +1,5 @@
 import type { Client } from '@balsa/client'
-import { RESERVATIONS } from '@balsa/kv/internal'
+import { RESERVATIONS } from '@balsa/machine/internal'
 import { violate } from '../invariants/violate.js'
 import type { SimStreams } from '../network/sim-streams.js'
 import type { KvMembers } from '../world/kv-members.js'

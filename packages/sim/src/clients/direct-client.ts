@@ -1,4 +1,11 @@
-import { type AdminAnswer, type AdminRequest, type Command, type CommandResult, type Principal, refusalError } from '@balsa/kv'
+import {
+  type AdminAnswer,
+  type AdminRequest,
+  type Command,
+  type CommandResult,
+  type Principal,
+  refusalError,
+} from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type { StoreCallOptions } from '@balsa/service'

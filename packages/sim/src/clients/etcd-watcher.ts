@@ -1,5 +1,5 @@
 /** A client of etcd's watch stream that reads slowly at times, and resumes at another member every few seconds. */
-import { keyToString, Scheduler, type StoreEvent } from '@balsa/kv'
+import { keyToString, Scheduler, type StoreEvent } from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 import { Watch, type WatchEnd, type WatchOutput, WatchStream } from '@balsa/service/internal'
 import { violate } from '../invariants/violate.js'

@@ -1,5 +1,4 @@
-import { decodeCommand, KvStateMachine, type RangeAnswer, type RangeRequest } from '@balsa/kv'
-import { NaiveStore } from '@balsa/kv/internal'
+import { decodeCommand, KvStateMachine, NaiveStore, type RangeAnswer, type RangeRequest } from '@balsa/machine/internal'
 import { type AppliedCommand, SeededRandom } from '@balsa/raft'
 import { violate } from '../invariants/violate.js'
 import type { KvMembers } from '../world/kv-members.js'

@@ -1,4 +1,4 @@
-import { type AdminRequest, MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { type AdminRequest, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { type Arena, running } from '../faults/fault.js'
 import type { Ledger } from '../invariants/ledger.js'
 import { violate } from '../invariants/violate.js'

@@ -8,7 +8,7 @@ import {
   SORT_TARGETS,
   type Txn,
   type TxnOperation,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 
 /** The keys to draw from. They are few, so that commands collide, and include the bytes that are special in range bounds. */

@@ -2,7 +2,8 @@
  * Tests a watch of all keys on every member of a simulated cluster, through crashes, pauses, partitions, leader changes and snapshot
  * transfers.
  */
-import { type EmbeddedReplica, EmbeddedStore, KvStateMachine, Upkeep } from '@balsa/kv'
+import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv'
+import { KvStateMachine, Upkeep } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import type { AnyReplica, Life, Service } from '../world/sim-member.js'

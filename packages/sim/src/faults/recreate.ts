@@ -1,4 +1,4 @@
-import { rebaseSnapshot } from '@balsa/kv'
+import { rebaseSnapshot } from '@balsa/machine/internal'
 import { crc32, foundFromState, invariant } from '@balsa/raft'
 import { DiskPort } from '../disk/disk-port.js'
 import type { KvMembers } from '../world/kv-members.js'

@@ -1,6 +1,6 @@
 /** Damage to the bytes of the storage engine's files. */
 import { StoredState } from '@balsa/engine/internal'
-import { keyToString } from '@balsa/kv'
+import { keyToString } from '@balsa/machine/internal'
 import { crc32, ManualClock, type SeededRandom } from '@balsa/raft'
 import { DiskPort } from '../disk/disk-port.js'
 import type { SimFile } from '../disk/sim-file.js'

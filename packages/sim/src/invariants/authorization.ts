@@ -1,4 +1,4 @@
-import { type Access, type AuthChange, type CommandResult, decodeCommand, type KvStateMachine } from '@balsa/kv'
+import { type Access, type AuthChange, type CommandResult, decodeCommand, type KvStateMachine } from '@balsa/machine/internal'
 import type { AppliedCommand } from '@balsa/raft'
 import { textOf } from '../clients/direct-client.js'
 import type { Observer } from '../world/observer.js'

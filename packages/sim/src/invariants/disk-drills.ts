@@ -1,5 +1,5 @@
 /** Drills for disks that fill up, and for a single node that loses its newest checkpoint. They run last, in a healed cluster. */
-import { type Command, encodeCommand } from '@balsa/kv'
+import { type Command, encodeCommand } from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 import { LASTING_MS } from '@balsa/raft/internal'
 import { bytesOf } from '../clients/direct-client.js'

@@ -2,7 +2,7 @@
  * Liveness drills. No deadline can be required under random faults, so each run ends by injecting one known fault into the healed cluster.
  * The cluster must react within a bound derived from the configured timeouts.
  */
-import { encodeCommand } from '@balsa/kv'
+import { encodeCommand } from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type { Survival } from '../faults/survival.js'

@@ -1,4 +1,4 @@
-import { refusalError } from '@balsa/kv'
+import { refusalError } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { converged } from '../swarm/convergence.js'
 import type { KvMember, KvMembers } from '../world/kv-members.js'

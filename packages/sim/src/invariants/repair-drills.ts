@@ -2,7 +2,7 @@
  * Drills for repairs whose faults would break the other checks: a diverged member returns wrong results until it detects the divergence,
  * and a corrupted majority cannot survive further faults. They run last, in a healed cluster with a fixed membership and intact disks.
  */
-import { encodeCommand } from '@balsa/kv'
+import { encodeCommand } from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 import { converged, describeMembers } from '../swarm/convergence.js'
 import type { KvMember, KvMembers } from '../world/kv-members.js'

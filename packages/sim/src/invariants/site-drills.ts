@@ -1,5 +1,5 @@
 /** Drills with members that are far apart. They run last, under steady writes, on a converged cluster of three. */
-import { encodeCommand } from '@balsa/kv'
+import { encodeCommand } from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 import { describeMembers } from '../swarm/convergence.js'
 import type { Plan } from '../swarm/plan.js'

@@ -1,5 +1,5 @@
 /** Drills with a hung disk or a slow link. Like those of liveness.ts, they run last, on a converged cluster, and are not healed. */
-import { decodeCommand, encodeCommand, type WriteCommand } from '@balsa/kv'
+import { decodeCommand, encodeCommand, type WriteCommand } from '@balsa/machine/internal'
 import { asIndex, EntryType } from '@balsa/raft'
 import { describeMembers } from '../swarm/convergence.js'
 import type { Plan } from '../swarm/plan.js'

@@ -2,7 +2,7 @@
  * A drill in which another program removes, replaces or truncates the same kind of file on every running member, as a clean-up job would.
  * No peer has a good copy on disk, so each member must rewrite its own. It runs last, because the other invariants read the disks.
  */
-import { encodeCommand } from '@balsa/kv'
+import { encodeCommand } from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 import { bytesOf } from '../clients/direct-client.js'
 import { converged, describeMembers } from '../swarm/convergence.js'

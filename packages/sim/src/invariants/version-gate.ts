@@ -1,4 +1,4 @@
-import { decodeCommand, requiredVersion } from '@balsa/kv'
+import { decodeCommand, requiredVersion } from '@balsa/machine/internal'
 import { type Effects, EntryType, type RaftCore } from '@balsa/raft'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'

@@ -1,4 +1,4 @@
-import { type ClientRequest, decodeRequest, type ServerResponse, writeRequest, writeResponse } from '@balsa/kv'
+import { type ClientRequest, decodeRequest, type ServerResponse, writeRequest, writeResponse } from '@balsa/machine/internal'
 import { ByteWriter, type Clock, FRAME_HEADER_BYTES, invariant } from '@balsa/raft'
 import { MemberService, type RequestHandler, type ServiceOptions } from '@balsa/service'
 import type { RpcServer } from './network.js'

@@ -1,5 +1,5 @@
-import type { CommandResult, KvAnswer, KvQuery } from '@balsa/kv'
-import { KvStateMachine, SessionStore } from '@balsa/kv'
+import { SessionStore } from '@balsa/kv'
+import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
 import type { VersionedInput, VersionedOutput } from '../checker/index.js'
 import { ClassicClerk, VersionedClerk } from './clerk.js'
 import type { DigestInput, DigestOutput } from './digest-register.js'

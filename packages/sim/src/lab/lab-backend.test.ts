@@ -1,5 +1,6 @@
+import type { StoreAnswer } from '@balsa/kv'
+import { decodeRequest, wireError } from '@balsa/machine/internal'
 import { BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
-import { decodeRequest, type StoreAnswer, wireError } from '@balsa/kv'
 import { describe, expect, it } from 'vitest'
 import { encodeClientRequest, rpcServer } from './kv-server.js'
 import { LabBackend } from './lab-backend.js'

@@ -1,15 +1,7 @@
-import { BalsaError, type ManualClock, type SeededRandom } from '@balsa/raft'
 import { LeaderFinder } from '@balsa/client'
-import {
-  type Attempt,
-  type AttemptHandlers,
-  decodeResponse,
-  errorFromWire,
-  type StoreAnswer,
-  type StoreBackend,
-  type StoreRequest,
-  type WatchAttempt,
-} from '@balsa/kv'
+import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest, WatchAttempt } from '@balsa/kv'
+import { decodeResponse, errorFromWire } from '@balsa/machine/internal'
+import { BalsaError, type ManualClock, type SeededRandom } from '@balsa/raft'
 import { encodeClientRequest } from './kv-server.js'
 import type { LabNetwork, Link } from './network.js'
 

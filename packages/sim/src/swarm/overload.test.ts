@@ -1,4 +1,4 @@
-import { encodeCommand, KvStateMachine } from '@balsa/kv'
+import { encodeCommand, KvStateMachine } from '@balsa/machine/internal'
 import { invariant } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import type { AnyReplica } from '../world/sim-member.js'

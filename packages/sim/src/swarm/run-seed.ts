@@ -1,4 +1,4 @@
-import type { KvStateMachineOptions } from '@balsa/kv'
+import type { KvStateMachineOptions } from '@balsa/machine/internal'
 import { messageOf, SeededRandom } from '@balsa/raft'
 import { CompetingUpdates } from '../clients/competing-updates.js'
 import { StoreWorkload } from '../clients/store-workload.js'

@@ -1,4 +1,4 @@
-import { KvStateMachine, Upkeep } from '@balsa/kv'
+import { KvStateMachine, Upkeep } from '@balsa/machine/internal'
 import { BalsaError, type StateMachine } from '@balsa/raft'
 import { type AnyStateMachine, checkDiskState, isDiskStateMachine } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'

@@ -1,4 +1,4 @@
-import { KvStateMachine, type KvStateMachineOptions, MAX_CLUSTER_VERSION } from '@balsa/kv'
+import { KvStateMachine, type KvStateMachineOptions, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { crc32, DEFAULT_ELECTION_TIMEOUT_MS } from '@balsa/raft'
 import { type Forwarding, type KvReplica, MemberService } from '@balsa/service'
 import { EarlyCompaction } from '@balsa/service/internal'

@@ -1,4 +1,4 @@
-import { type Guard, refusalError } from '@balsa/kv'
+import { type Guard, refusalError } from '@balsa/machine/internal'
 import type { Authenticator, MemberService } from '@balsa/service'
 import { GATE } from '@balsa/service/internal'
 

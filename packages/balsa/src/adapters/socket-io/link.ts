@@ -8,7 +8,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Watch, WatchEvent } from '@balsa/kv'
-import { CHANNEL_PREFIX, type Incarnation } from '@balsa/kv/internal'
+import { CHANNEL_PREFIX } from '@balsa/kv/internal'
+import type { Incarnation } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import type { AdapterStore } from '../promised-store.js'
 import { ANONYMOUS, COMMANDS, INSTANCES, RESPONSES } from './messages.js'

@@ -5,7 +5,8 @@
  * server. The new server sees that this key belongs to an earlier start of its own member, and revokes the lease.
  */
 import type { Namespace } from '@balsa/kv'
-import { adapterLinkOf, type Incarnation } from '@balsa/kv/internal'
+import { adapterLinkOf } from '@balsa/kv/internal'
+import type { Incarnation } from '@balsa/machine/internal'
 import type { AdapterStore } from '../promised-store.js'
 import { INSTANCES } from './messages.js'
 

@@ -1,4 +1,5 @@
-import type { EntriesOptions, KeyValue, KeyValueStore, ReadMode, Selection } from '@balsa/kv'
+import type { EntriesOptions, KeyValue, KeyValueStore, Selection } from '@balsa/kv'
+import type { ReadMode } from '@balsa/machine/internal'
 import { escapeControl } from '@balsa/server'
 import { displayLines, type Encoding, type EncodingFlags, encodingOf } from '../bytes.js'
 import { entryJson, entryLines, entryTable } from '../entries.js'

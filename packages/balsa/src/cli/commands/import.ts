@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs'
-import { DEFAULT_TXN_OPERATIONS, keyToString, type KeyValueStore, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { type KeyValueStore, MAX_REQUEST_BYTES } from '@balsa/kv'
+import { DEFAULT_TXN_OPERATIONS, keyToString } from '@balsa/machine/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { ImportLeases } from '../import-leases.js'
 import { type ImportRecord, parseRecord } from '../import-record.js'

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { type Command, encodeCommand, KvStateMachine, PLAIN_RANGE } from '@balsa/kv'
+import { type Command, encodeCommand, KvStateMachine, PLAIN_RANGE } from '@balsa/machine/internal'
 import { asIndex, asTerm } from '@balsa/raft'
 import { Passwords } from '@balsa/server/internal'
 import fc from 'fast-check'

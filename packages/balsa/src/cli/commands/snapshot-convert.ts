@@ -1,6 +1,6 @@
 /** `balsactl snapshot convert`: converts a backup to etcd's format, for `etcdutl snapshot restore`. */
 import { lstat, open, realpath, rename, rm } from 'node:fs/promises'
-import { type AuthState, KvStateMachine } from '@balsa/kv'
+import { type AuthState, KvStateMachine } from '@balsa/machine/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { escapeControl } from '@balsa/server'
 import { Passwords, usersWithoutBcrypt, withScratchTables, writeEtcdSnapshot } from '@balsa/server/internal'

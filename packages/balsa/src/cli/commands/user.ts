@@ -1,5 +1,6 @@
 import type { EtcdClient } from '@balsa/client'
-import { boundsOf, keyFromString, type KeyRange, toKeyRange } from '@balsa/kv'
+import { toKeyRange } from '@balsa/kv'
+import { boundsOf, keyFromString, type KeyRange } from '@balsa/machine/internal'
 import { type Permission, Permission_Type } from '@balsa/proto/authpb'
 import { AuthService } from '@balsa/proto/etcdserverpb'
 import { displayBytes, encodingOf, type EncodingFlags } from '../bytes.js'

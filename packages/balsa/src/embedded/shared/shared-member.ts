@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net'
 import { NodeClock, NodeRandom } from '@balsa/host'
 import type { LocalChannel } from '@balsa/kv'
-import { Incarnation } from '@balsa/kv/internal'
+import { Incarnation } from '@balsa/machine/internal'
 import { BalsaError, type Connection, type ConnectionHandlers, messageOf } from '@balsa/raft'
 import { FileLedger } from '../lock-ledger.js'
 import type { MemberHandle } from '../managed-store.js'

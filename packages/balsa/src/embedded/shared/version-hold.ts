@@ -1,5 +1,5 @@
 import type { SocketsDirectory } from '@balsa/host/internal'
-import { MIN_CLUSTER_VERSION } from '@balsa/kv'
+import { MIN_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { firstAlive, listOpeners, type Opener } from './openings.js'
 
 const PROBE_INTERVAL_MS = 1000

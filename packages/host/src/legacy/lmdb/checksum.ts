@@ -6,7 +6,7 @@
  *
  * Both hashes change with any single byte. zlib's CRC-32 takes three times as long for a typical value, and keys are strings here.
  */
-import type { ByteString } from '@balsa/kv'
+import type { ByteString } from '@balsa/machine/internal'
 
 export const CHECKSUM_BYTES = 4
 

@@ -1,4 +1,4 @@
-import { storedClusterVersion, type Table, TABLES } from '@balsa/kv'
+import { storedClusterVersion, type Table, TABLES } from '@balsa/machine/internal'
 import { crc32 } from '../../runtime/crc32.js'
 import { CHECKSUM_BYTES, checkedValue, fnv1aOfBytes, murmur3 } from './checksum.js'
 import { newerFormat } from './lmdb-errors.js'

@@ -1,5 +1,5 @@
 /** Repairs corrupt values of an LMDB file in place, so that it can be converted. The next verification detects a torn repair. */
-import { type ByteString, type Table, TABLES } from '@balsa/kv'
+import { type ByteString, type Table, TABLES } from '@balsa/machine/internal'
 import { type FileSystem, isDamage } from '@balsa/raft'
 import { Slice } from '../../storage/slice.js'
 import { CHECKSUM_BYTES, checkedValue } from './checksum.js'

@@ -1,4 +1,4 @@
-import { MemoryBackend } from '@balsa/kv'
+import { MemoryBackend } from '@balsa/machine/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { digestOf, fixture, OLD_FILE, oldDisk } from '../../storage/disk-backend.test-support.js'

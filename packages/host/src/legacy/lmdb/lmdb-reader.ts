@@ -1,6 +1,5 @@
 /** Reads a data file of release 0.1.0 or 0.2.0, without the LMDB library. */
-import { type Backend, type ByteString, type Table, TABLES } from '@balsa/kv'
-import type { ScannedEntry } from '@balsa/kv/internal'
+import { type Backend, type ByteString, type ScannedEntry, type Table, TABLES } from '@balsa/machine/internal'
 import type { FileHandle, FileSystem } from '@balsa/raft'
 import { Slice } from '../../storage/slice.js'
 import { checkedValue } from './checksum.js'

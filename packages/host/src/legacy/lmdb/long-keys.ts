@@ -8,7 +8,7 @@
  * Tags are hashes (128 bits of SHA-256), so a write needs no read first.
  */
 import { createHash } from 'node:crypto'
-import type { ByteString, Table } from '@balsa/kv'
+import type { ByteString, Table } from '@balsa/machine/internal'
 
 /** LMDB's maximum key length with pages of 4 KiB. */
 const ENGINE_KEY_BYTES = 1978

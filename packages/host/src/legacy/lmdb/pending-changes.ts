@@ -12,7 +12,7 @@
  *     key      u64be number of the chunk | u32be number of a part of its bytes
  *     chunk    per change: u8 table | u8 kind: 0 put, 1 deletion, 2 removal of a long key's marker | bytes key | for a put: bytes value
  */
-import { type ByteString, keyToString, type Table, TABLES } from '@balsa/kv'
+import { type ByteString, keyToString, type Table, TABLES } from '@balsa/machine/internal'
 import { ByteReader } from '@balsa/raft'
 import { crc32 } from '../../runtime/crc32.js'
 import { CHECKSUM_BYTES, checkedValue } from './checksum.js'

@@ -3,7 +3,7 @@
  *
  *     u64le applied index | u64le unit number | [u64le 1 = the staged changes are valid] | checksum
  */
-import { TABLES } from '@balsa/kv'
+import { TABLES } from '@balsa/machine/internal'
 
 export const LONG_KEYS = 'longKeys'
 export const CHANGE_BUFFER = 'changeBuffer'

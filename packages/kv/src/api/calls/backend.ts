@@ -1,14 +1,20 @@
+import type {
+  AdminAnswer,
+  ClientQuery,
+  ClientQueryAnswer,
+  CommandResult,
+  GetsQuery,
+  KeyRecord,
+  KvAnswer,
+  LeaderRequest,
+  LeaseQuery,
+  MemberStatus,
+  ReadMode,
+  WatchedEvents,
+  WatchRequest,
+} from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import type { READ_AT_ONCE } from '@balsa/raft/internal'
-import type { KeyRecord } from '../../model/key-record.js'
-import type { GetsQuery, KvAnswer, LeaseQuery } from '../../model/kv-queries.js'
-import type { AdminAnswer, LeaderRequest } from '../../protocol/admin.js'
-import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
-import type { ReadMode } from '../../protocol/read-mode.js'
-import type { MemberStatus } from '../../protocol/status.js'
-import type { WatchedEvents } from '../../protocol/watching.js'
-import type { CommandResult } from '../../model/result.js'
-import type { WatchRequest } from '../../watch/types.js'
 
 /** A request to the cluster. Retries reuse the same object. */
 export type StoreRequest =

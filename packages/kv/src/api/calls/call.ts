@@ -1,13 +1,12 @@
+import { type RefusalCode, refusalError } from '@balsa/machine/internal'
 import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
 import { type CancelReason, PendingCall } from '@balsa/raft/internal'
 import type { Ticket } from '../order/ticket.js'
-import type { RefusalCode } from '../../model/result.js'
 import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { ChainLink } from './chain-link.js'
 import type { ClientSession } from './client-session.js'
 import { HAS_FALLBACK } from './option-symbols.js'
-import { refusalError } from '../../model/refusal-error.js'
 
 export interface CallEnvironment {
   readonly clock: Clock

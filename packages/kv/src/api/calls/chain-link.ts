@@ -1,6 +1,4 @@
-import type { WriteStamp } from '../../model/command.js'
-import { hasRun, hasSucceeded } from '../../model/dependencies.js'
-import type { CommandResult } from '../../model/result.js'
+import { type CommandResult, hasRun, hasSucceeded, type WriteStamp } from '@balsa/machine/internal'
 import type { ClientSession } from './client-session.js'
 
 /** The earlier writes without which the cluster skips a write: that of an update, and a plain one. */

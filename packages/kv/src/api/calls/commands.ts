@@ -1,5 +1,5 @@
+import type { CommandResult } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import type { CommandResult } from '../../model/result.js'
 import type { CallOrder } from '../order/call-order.js'
 import type { CallOptions } from '../store-types.js'
 import type { CallName } from './call-options.js'

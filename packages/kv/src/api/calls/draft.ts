@@ -1,4 +1,4 @@
-import type { WriteCommand } from '../../model/command.js'
+import type { WriteCommand } from '@balsa/machine/internal'
 
 /** A write command before it is given its session and sequence number. */
 export type Draft = WriteCommand & {

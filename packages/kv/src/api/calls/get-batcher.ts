@@ -1,6 +1,5 @@
+import { bytesEqual, keyToString, MAX_BATCHED_GETS } from '@balsa/machine/internal'
 import { type BalsaError, invariant } from '@balsa/raft'
-import { bytesEqual, keyToString } from '../../backend/byte-string.js'
-import { MAX_BATCHED_GETS } from '../../model/limits.js'
 import { type CallOptions, KeyValue } from '../store-types.js'
 import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreRequest } from './backend.js'

@@ -1,5 +1,4 @@
-import { keyToString } from '../../backend/byte-string.js'
-import { DEFAULT_TXN_OPERATIONS } from '../../model/limits.js'
+import { DEFAULT_TXN_OPERATIONS, keyToString } from '@balsa/machine/internal'
 import { checkCall } from './call-options.js'
 import { invalid, toKey } from './selection.js'
 import { reading } from '../order/footprint.js'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
+import type { ClientQuery, ClientQueryAnswer } from '../../../../machine/src/protocol/queries.js'
 import { allLeases, leaseInfo } from './leases.js'
 
 /** A fake query function that returns these responses in order. */

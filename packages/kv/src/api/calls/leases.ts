@@ -1,9 +1,14 @@
+import {
+  behindKey,
+  behindLease,
+  type ClientQuery,
+  type ClientQueryAnswer,
+  keyFromString,
+  type LeaseAnswer,
+  type LeasesAnswer,
+} from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { keyFromString } from '../../backend/byte-string.js'
 import type { LeaseInfo, LeaseInfoOptions } from '../store-types.js'
-import type { LeaseAnswer, LeasesAnswer } from '../../model/kv-queries.js'
-import { behindKey, behindLease } from '../../mvcc/lease-pages.js'
-import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import { checkCall } from './call-options.js'
 import { toLease } from './selection.js'
 

@@ -8,11 +8,16 @@
  * Only first attempts are shared. Each put keeps its sequence number, so its call has its own result, deadline and signal, and is retried
  * alone.
  */
+import {
+  encodeCommand,
+  MAX_SERIES_PUTS,
+  MAX_SESSION_RESULTS,
+  type PutSeriesCommand,
+  refusalError,
+  type WriteStamp,
+} from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
-import { encodeCommand, type PutSeriesCommand, type WriteStamp } from '../../model/command.js'
-import { MAX_SERIES_PUTS, MAX_SESSION_RESULTS } from '../../model/limits.js'
-import { refusalError } from '../../model/refusal-error.js'
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { CallEnvironment, Sender } from './call.js'
 import type { ClientSession } from './client-session.js'

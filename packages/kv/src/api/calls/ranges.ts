@@ -1,13 +1,9 @@
+import { type ClientQueryAnswer, MAX_PAGE_BYTES, PLAIN_RANGE, type RangeQuery, refusalError } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import type { EntriesOptions, KeyValue, RangePage, RangeSelection, Selection } from '../store-types.js'
-import type { RangeQuery } from '../../model/kv-queries.js'
-import { MAX_PAGE_BYTES } from '../../model/limits.js'
-import type { ClientQueryAnswer } from '../../protocol/queries.js'
 import { checkCall } from './call-options.js'
-import { refusalError } from '../../model/refusal-error.js'
 import { cutOf, restOf, toKeyRange, toNumber, toRangeRequest } from './selection.js'
 import { toKeyValue } from './transactions.js'
-import { PLAIN_RANGE } from '../../model/key-range.js'
 
 const PAGE_ENTRIES = 1000
 

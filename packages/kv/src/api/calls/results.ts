@@ -1,4 +1,5 @@
 /** Converts responses to the results of single-key and lease calls. Each function throws on a response of the wrong type. */
+import { type CommandResult, refusalError } from '@balsa/machine/internal'
 import {
   type AppendResult,
   type CompactResult,
@@ -9,9 +10,7 @@ import {
   type PutResult,
   type RevokedLease,
 } from '../store-types.js'
-import type { CommandResult } from '../../model/result.js'
 import type { StoreAnswer } from './backend.js'
-import { refusalError } from '../../model/refusal-error.js'
 import { unexpectedResponse } from './transactions.js'
 
 export function resultOf(answer: StoreAnswer): CommandResult {

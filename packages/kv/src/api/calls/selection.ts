@@ -1,12 +1,20 @@
 /** Converts users' keys, selections and options to the model's types. Bad input throws INVALID. */
+import {
+  behindPrefix,
+  CONSISTENCIES,
+  keyFromString,
+  type KeyRange,
+  keyRefusal,
+  keyToString,
+  PLAIN_RANGE,
+  rangeRefusal,
+  type RangeRequest,
+  type ReadMode,
+  SORT_TARGETS,
+  type WatchRequest,
+} from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { keyFromString, keyToString } from '../../backend/byte-string.js'
 import type { BytesLike, Cut, ReadOptions, RangeSelection, Selection, WatchOptions } from '../store-types.js'
-import { type KeyRange, PLAIN_RANGE, type RangeRequest, SORT_TARGETS } from '../../model/key-range.js'
-import { behindPrefix } from '../../mvcc/table-keys.js'
-import { keyRefusal, rangeRefusal } from '../../model/txn.js'
-import type { WatchRequest } from '../../watch/types.js'
-import { CONSISTENCIES, type ReadMode } from '../../protocol/read-mode.js'
 
 const textEncoder = new TextEncoder()
 const EMPTY = new Uint8Array(0)

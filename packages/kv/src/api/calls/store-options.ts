@@ -1,6 +1,6 @@
+import type { LockLedger } from '@balsa/machine/internal'
 import type { Clock, Random } from '@balsa/raft'
 import type { JobPorts } from '../../libraries/jobs/types.js'
-import type { LockLedger } from '../../model/lease-ids.js'
 
 export interface SessionStoreOptions {
   readonly clock: Clock

@@ -1,6 +1,22 @@
 /** Converts transactions between the public API and the model, and builds the transactions behind conditional writes. */
+import {
+  type ClientQueryAnswer,
+  type CommandResult,
+  type Compare,
+  type CompareResult,
+  type KeyEntry,
+  keyFromString,
+  type KeyMetadata,
+  MAX_TXN_ANSWER_BYTES,
+  type OperationOutcome,
+  PLAIN_RANGE,
+  type PutOperation,
+  refusalError,
+  type Txn,
+  type TxnOperation,
+  type TxnOutcome,
+} from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { keyFromString } from '../../backend/byte-string.js'
 import {
   type BytesLike,
   type CompareOptions,
@@ -18,14 +34,7 @@ import {
   type TransactionOutcome,
   type TransactionResult,
 } from '../store-types.js'
-import { MAX_TXN_ANSWER_BYTES } from '../../model/limits.js'
-import type { Compare, CompareResult, OperationOutcome, PutOperation, Txn, TxnOperation, TxnOutcome } from '../../model/txn.js'
-import { PLAIN_RANGE } from '../../model/key-range.js'
-import type { KeyEntry } from '../../model/key-record.js'
-import type { ClientQueryAnswer } from '../../protocol/queries.js'
-import type { CommandResult, KeyMetadata } from '../../model/result.js'
 import { checkCall, checkOperation, checkTransaction } from './call-options.js'
-import { refusalError } from '../../model/refusal-error.js'
 import { invalid, isSingle, toBytes, toKey, toKeyRange, toLease, toNumber, toRangeRequest } from './selection.js'
 
 const OPERATORS: ReadonlyMap<string, CompareResult> = new Map([

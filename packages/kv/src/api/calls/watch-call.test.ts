@@ -1,7 +1,7 @@
 /** Other watch tests: watching.test.ts in @balsa/client covers broken connections, and conformance/key-value-store.ts the rest. */
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
-import type { StoreEvent } from '../../model/key-record.js'
+import type { StoreEvent } from '../../../../machine/src/model/key-record.js'
 import type { StoreBackend, WatchHandlers } from './backend.js'
 import { toWatchRequest } from './selection.js'
 import { WatchCall } from './watch-call.js'

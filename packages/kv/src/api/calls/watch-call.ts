@@ -1,9 +1,6 @@
+import { deliveredBytes, type StoreEvent, type WatchedEvents, type WatchRequest } from '@balsa/machine/internal'
 import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/raft'
 import { KeyValue, type WatchEvent } from '../store-types.js'
-import type { WatchedEvents } from '../../protocol/watching.js'
-import { deliveredBytes } from '../../watch/events.js'
-import type { WatchRequest } from '../../watch/types.js'
-import type { StoreEvent } from '../../model/key-record.js'
 import { atCaller } from './at-caller.js'
 import type { StoreBackend, WatchAttempt } from './backend.js'
 

@@ -1,10 +1,10 @@
 import process from 'node:process'
 import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { keyFromString, keyToString } from '../../backend/byte-string.js'
-import { KvStateMachine } from '../../machine/kv-state-machine.js'
-import { type Command, decodeCommand, encodeCommand } from '../../model/command.js'
-import type { CommandResult } from '../../model/result.js'
+import { keyFromString, keyToString } from '../../../../machine/src/backend/byte-string.js'
+import { KvStateMachine } from '../../../../machine/src/machine/kv-state-machine.js'
+import { type Command, decodeCommand, encodeCommand } from '../../../../machine/src/model/command.js'
+import type { CommandResult } from '../../../../machine/src/model/result.js'
 import { EmbeddedStore } from '../../store/embedded-store.js'
 
 /** The outcome of a proposal: applied after this many ms, refused, applied with its response lost, or dropped. */

@@ -19,11 +19,9 @@
  * A full disk refuses only writes that add data. Such writes are failed if they block a read, or a delete, which may free space or release
  * a lock.
  */
+import { addsData, encodeCommand, MAX_SESSION_RESULTS, type WriteStamp } from '@balsa/machine/internal'
 import { type BalsaError, invariant } from '@balsa/raft'
 import { CallMap, hasRule, Line, WriteWindow } from '@balsa/raft/internal'
-import { addsData } from '../../model/adds-data.js'
-import { encodeCommand, type WriteStamp } from '../../model/command.js'
-import { MAX_SESSION_RESULTS } from '../../model/limits.js'
 import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
 import type { ClientSession } from './client-session.js'

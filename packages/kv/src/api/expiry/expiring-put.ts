@@ -1,8 +1,6 @@
 /** The writes that give a key a TTL. Each is one command, unless the cluster needs the fallback in granted-expiry.ts. */
+import { type CommandResult, MAX_CLUSTER_VERSION, type Txn, txnRefusal } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import type { CommandResult } from '../../model/result.js'
-import { type Txn, txnRefusal } from '../../model/txn.js'
 import { checkCall } from '../calls/call-options.js'
 import { isUnavailable } from '../calls/commands.js'
 import type { Draft } from '../calls/draft.js'

@@ -2,10 +2,17 @@
  * Puts with `ttlMs` on etcd and below cluster version 3, where the client has to grant the key leases itself. Ann's
  * `put('code', '1234', { ttlMs: 60_000 })` becomes a grant of a lease for 60 s, and then a put of `code` with that lease.
  */
+import {
+  type CommandResult,
+  isKeyLease,
+  keyLeaseId,
+  type OperationOutcome,
+  type PutOperation,
+  type Txn,
+  type TxnOperation,
+  type TxnOutcome,
+} from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
-import type { CommandResult } from '../../model/result.js'
-import type { OperationOutcome, PutOperation, Txn, TxnOperation, TxnOutcome } from '../../model/txn.js'
 import { NO_KEYS, txnFootprint } from '../order/footprint.js'
 import { ordered, type Ordering } from '../order/order-option.js'
 import type { Ticket } from '../order/ticket.js'

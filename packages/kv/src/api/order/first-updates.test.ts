@@ -1,6 +1,6 @@
 /** The cost of waiting calls, counted in lookups of keys. */
 import { expect, it, vi } from 'vitest'
-import { OrderedMap } from '../../backend/ordered-map.js'
+import { OrderedMap } from '../../../../machine/src/backend/ordered-map.js'
 import { rivalStores } from '../../store/rival-stores.test-support.js'
 import type { Store } from '../store.js'
 

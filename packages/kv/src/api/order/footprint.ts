@@ -2,11 +2,16 @@
  * The keys that a call can read and change, as far as its request says. Ann's transaction that compares `price` and puts `total` under
  * lease 7 reads `price` and the name of that lease, and writes `total`. Both of its branches count, because either may run.
  */
-import { type ByteString, keyToString } from '../../backend/byte-string.js'
-import type { WriteCommand } from '../../model/command.js'
-import { boundsOf, type KeyRange, type RangeRequest } from '../../model/key-range.js'
-import { queueKey } from '../../model/lease-ids.js'
-import type { Txn } from '../../model/txn.js'
+import {
+  boundsOf,
+  type ByteString,
+  type KeyRange,
+  keyToString,
+  queueKey,
+  type RangeRequest,
+  type Txn,
+  type WriteCommand,
+} from '@balsa/machine/internal'
 import type { StoreRequest } from '../calls/backend.js'
 
 /** One key, or the keys with `from` <= key < `to`. */

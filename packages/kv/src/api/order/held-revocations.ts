@@ -5,7 +5,7 @@
  * Ann's update of `seat/1` keeps losing, and Bob revokes the lease of that key. Cy's `get('menu')` waits for the revocation. Once the
  * cluster has said that the lease has only `seat/1`, the revocation counts as a write of that key, and Cy's get goes out.
  */
-import { keyToString } from '../../backend/byte-string.js'
+import { keyToString } from '@balsa/machine/internal'
 import { leaseName, type Span } from './footprint.js'
 import type { PendingWrites } from './pending-writes.js'
 import type { Ticket } from './ticket.js'

@@ -1,6 +1,5 @@
 /** Finds the pending calls that have a key, or a key in a range. */
-import { OrderedMap } from '../../backend/ordered-map.js'
-import { RangeIndex } from '../../watch/range-index.js'
+import { OrderedMap, RangeIndex } from '@balsa/machine/internal'
 import type { Span } from './footprint.js'
 
 type Range = Exclude<Span, string>

@@ -1,8 +1,6 @@
 /** Implements `increment`. It is one command, unless the cluster is too old for that, or is etcd. */
+import { type CommandResult, parseCounter, ttlRefusal } from '@balsa/machine/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
-import { parseCounter } from '../../model/counter.js'
-import type { CommandResult } from '../../model/result.js'
-import { ttlRefusal } from '../../model/txn.js'
 import { checkCall } from '../calls/call-options.js'
 import { isUnavailable } from '../calls/commands.js'
 import { incrementResult } from '../calls/results.js'

@@ -1,5 +1,5 @@
+import type { SchedulerClock } from '@balsa/machine/internal'
 import { asUpdateFunction } from '@balsa/raft/internal'
-import type { SchedulerClock } from '../../scheduling/scheduler.js'
 import type { KeyValue } from '../store-types.js'
 import { isPromise } from '../calls/maybe-promise.js'
 import { copyEntry, predictedEntry } from './predicted-entry.js'

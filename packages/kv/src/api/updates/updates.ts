@@ -1,5 +1,5 @@
+import { keyToString } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { keyToString } from '../../backend/byte-string.js'
 import { checkCall } from '../calls/call-options.js'
 import { invalid, toKey } from '../calls/selection.js'
 import type { BytesLike, KeyValue } from '../store-types.js'

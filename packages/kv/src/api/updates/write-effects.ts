@@ -2,10 +2,16 @@
  * What a plain write will make of a key's value, so that the update after it need not wait. If `n` is 4 and Ann's `increment('n')` is
  * pending, Bob's function runs on 5. The condition of his write checks that prediction.
  */
-import { type ByteString, keyToString } from '../../backend/byte-string.js'
-import { parseCounter } from '../../model/counter.js'
-import { boundsOf, isIn } from '../../model/key-range.js'
-import type { Compare, Txn, TxnOperation } from '../../model/txn.js'
+import {
+  boundsOf,
+  type ByteString,
+  type Compare,
+  isIn,
+  keyToString,
+  parseCounter,
+  type Txn,
+  type TxnOperation,
+} from '@balsa/machine/internal'
 import type { Draft } from '../calls/draft.js'
 import { toBytes } from '../calls/selection.js'
 

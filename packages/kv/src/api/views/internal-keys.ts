@@ -1,6 +1,5 @@
 /** Tells Balsa's own keys from the application's, for the JSON views of a store and of a mirror. */
-import { keyToString } from '../../backend/byte-string.js'
-import { isKeyLease, isLockLease } from '../../model/lease-ids.js'
+import { isKeyLease, isLockLease, keyToString } from '@balsa/machine/internal'
 import type { KeyValue } from '../store-types.js'
 
 export const CHANNEL_PREFIX = '_channels/1/'

@@ -1,5 +1,5 @@
 /** The listings of a JSON view, which leave out Balsa's own keys. */
-import { compareBytes } from '../../backend/byte-string.js'
+import { compareBytes } from '@balsa/machine/internal'
 import { checkCall } from '../calls/call-options.js'
 import { isSingle, restOf, toKey, toKeyRange, toNumber } from '../calls/selection.js'
 import type { EntriesOptions, KeyValue, Selection } from '../store-types.js'

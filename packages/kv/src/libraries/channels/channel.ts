@@ -3,8 +3,8 @@
  * messages that a subscriber has not read yet. The key has a short TTL, so that an unused channel leaves nothing behind.
  * Messages that are sent together share a log entry (api/calls/put-series.ts). Subscribers cannot tell, whatever their release.
  */
+import { stringify } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { stringify } from '../../model/json.js'
 import { checkCall } from '../../api/calls/call-options.js'
 import { SHARES_ENTRY } from '../../api/calls/option-symbols.js'
 import { invalid, toKey } from '../../api/calls/selection.js'

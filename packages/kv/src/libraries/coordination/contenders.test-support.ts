@@ -10,14 +10,14 @@ import {
   type Timer,
 } from '@balsa/raft'
 import { toKeyRange } from '../../api/calls/selection.js'
-import { type Command, encodeCommand } from '../../model/command.js'
+import { type Command, encodeCommand } from '../../../../machine/src/model/command.js'
 import { type EmbeddedReplica, EmbeddedStore } from '../../store/embedded-store.js'
-import type { KvAnswer, KvQuery } from '../../model/kv-queries.js'
-import { KvStateMachine } from '../../machine/kv-state-machine.js'
+import type { KvAnswer, KvQuery } from '../../../../machine/src/model/kv-queries.js'
+import { KvStateMachine } from '../../../../machine/src/machine/kv-state-machine.js'
 import type { KeyValueStore } from '../../api/key-value-store.js'
 import { KeyValue, type Selection, type WatchEvent, type WatchOptions } from '../../api/store-types.js'
-import type { CommandResult } from '../../model/result.js'
-import type { WatchHub } from '../../watch/hub.js'
+import type { CommandResult } from '../../../../machine/src/model/result.js'
+import type { WatchHub } from '../../../../machine/src/watch/hub.js'
 import type { CoordinationEnvironment } from './environment.js'
 
 /** The longest interval at which a real leader advances cluster time. */

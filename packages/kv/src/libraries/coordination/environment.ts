@@ -1,8 +1,7 @@
+import type { LockLedger, Suspensions } from '@balsa/machine/internal'
 import type { BalsaError, Clock, Random } from '@balsa/raft'
 import type { KeyValueStore } from '../../api/key-value-store.js'
 import type { Commands } from '../../api/calls/commands.js'
-import type { LockLedger } from '../../model/lease-ids.js'
-import type { Suspensions } from '../../scheduling/suspensions.js'
 
 export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>
 

@@ -2,16 +2,14 @@
  * The queue behind locks and elections, compatible with etcd's clients. Each contender puts a key `name/lease`, and the key with the lowest
  * create revision is the holder. Each waiter watches only its predecessor, so a release wakes one waiter.
  */
+import { bytesEqual, drawLockLease, keyToString, MIN_LEASE_TTL_MS, queueKey } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { bytesEqual, keyToString } from '../../backend/byte-string.js'
 import { toBytes, toNumber } from '../../api/calls/selection.js'
 import type { BytesLike, CallOptions, KeyValue, ReadOptions, Transaction } from '../../api/store-types.js'
 import { forLibrary } from '../../api/calls/watch-limit.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, momentOf } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
-import { drawLockLease, queueKey } from '../../model/lease-ids.js'
-import { MIN_LEASE_TTL_MS } from '../../model/limits.js'
 import { isUnavailable } from '../../api/calls/commands.js'
 import { acquireResult } from '../../api/calls/results.js'
 

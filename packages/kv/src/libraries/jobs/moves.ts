@@ -1,7 +1,7 @@
 /** The operations that add jobs and move tokens. See layout.ts for the keys. */
+import { MAX_LEASE_TTL_MS } from '@balsa/machine/internal'
 import { toBytes } from '../../api/calls/selection.js'
 import type { BytesLike, Condition, Operation, OperationResult } from '../../api/store-types.js'
-import { MAX_LEASE_TTL_MS } from '../../model/limits.js'
 import {
   coalesceOf,
   endOf,

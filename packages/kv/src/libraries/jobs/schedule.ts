@@ -1,5 +1,5 @@
+import { MAX_LEASE_TTL_MS } from '@balsa/machine/internal'
 import { BalsaError, messageOf, type Timer } from '@balsa/raft'
-import { MAX_LEASE_TTL_MS } from '../../model/limits.js'
 import { invalid } from '../../api/calls/selection.js'
 import type { Condition, KeyValue, Operation } from '../../api/store-types.js'
 import { forLibrary } from '../../api/calls/watch-limit.js'

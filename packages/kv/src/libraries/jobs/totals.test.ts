@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
-import { keyFromString } from '../../backend/byte-string.js'
-import { MemoryBackend } from '../../backend/memory-backend.js'
-import { DrivenMachine, epoch, put } from '../../machine/driven-machine.test-support.js'
+import { keyFromString } from '../../../../machine/src/backend/byte-string.js'
+import { MemoryBackend } from '../../../../machine/src/backend/memory-backend.js'
+import { DrivenMachine, epoch, put } from '../../../../machine/src/machine/driven-machine.test-support.js'
 import { jobTotals } from './totals.js'
 
 it('counts jobs without reading them, even while expired keys wait for their deletion', () => {

@@ -1,4 +1,4 @@
-import type { RangeAnswer, RangeQuery } from '../../model/kv-queries.js'
+import type { RangeAnswer, RangeQuery } from '@balsa/machine/internal'
 import { pageOf, rangeQuery } from '../../api/calls/ranges.js'
 import type { KeyValue, RangePage, RangeSelection, Selection } from '../../api/store-types.js'
 import { endOf, Layout, queueAt, ROOT } from './layout.js'

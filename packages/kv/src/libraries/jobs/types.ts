@@ -1,7 +1,6 @@
-import type { Incarnation } from '../../model/incarnation.js'
+import type { IfJsonChanges, Incarnation, JsonOf } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import type { CallOptions, Condition, Operation, OperationResult } from '../../api/store-types.js'
-import type { IfJsonChanges, JsonOf } from '../../model/json.js'
 
 /** Background jobs and schedules. They are stored in ordinary keys under `_jobs/`. */
 export interface Jobs {

@@ -3,9 +3,9 @@
  * proof that no event is missing. From cluster version 4 the member reports the watch's position on request. With older members and etcd,
  * the client reads the selection's key count and newest put instead, which makes the server scan those keys.
  */
+import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { BalsaError, offAbort, onAbort, type Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
-import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
 import type { Selection } from '../../api/store-types.js'
 import type { Contents } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'

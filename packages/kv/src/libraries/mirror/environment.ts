@@ -1,9 +1,8 @@
+import type { ClientQuery, ClientQueryAnswer, Suspensions } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 import type { WatchCall } from '../../api/calls/watch-call.js'
 import type { MultiStepEnvironment } from '../../api/calls/budget.js'
 import type { CallOptions, Selection, WatchOptions } from '../../api/store-types.js'
-import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
-import type { Suspensions } from '../../scheduling/suspensions.js'
 
 /** What mirrors need from their store. */
 export interface MirrorEnvironment extends Omit<MultiStepEnvironment, 'store'> {

@@ -1,7 +1,6 @@
 /** Keeps the contents of one mirror current: loads them, follows the watch, reloads after compaction, and measures their age. */
+import { isKeyLease, type KeyRange } from '@balsa/machine/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
-import { isKeyLease } from '../../model/lease-ids.js'
-import type { KeyRange } from '../../model/key-range.js'
 import { toKeyRange } from '../../api/calls/selection.js'
 import type { WatchCall } from '../../api/calls/watch-call.js'
 import { Waiting } from '../../api/calls/waiting.js'

@@ -1,9 +1,8 @@
 /** Reads the remaining time of a mirror's leases in few requests. etcd and older clusters take one request per lease. */
+import { MAX_CLUSTER_VERSION, MAX_TIMED_LEASES } from '@balsa/machine/internal'
 import { hasRule } from '@balsa/raft/internal'
 import { unexpectedResponse } from '../../api/calls/transactions.js'
 import { hasCode } from '../../api/calls/budget.js'
-import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import { MAX_TIMED_LEASES } from '../../model/limits.js'
 import type { MirrorEnvironment } from './environment.js'
 
 /** The limits on requests in flight. They leave most of the store's `maxInFlight` to the application. */

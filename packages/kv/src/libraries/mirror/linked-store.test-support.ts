@@ -1,5 +1,5 @@
-import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import { encodeCommand } from '../../model/command.js'
+import { MAX_CLUSTER_VERSION } from '../../../../machine/src/model/cluster-version.js'
+import { encodeCommand } from '../../../../machine/src/model/command.js'
 import type { StoreAnswer, StoreBackend, WatchHandlers } from '../../api/calls/backend.js'
 import { SessionStore, type SessionStoreOptions } from '../../store/session-store.js'
 import { OneLog, Process } from '../coordination/contenders.test-support.js'

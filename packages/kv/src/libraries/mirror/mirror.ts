@@ -1,14 +1,12 @@
 /** The reads of a mirror, as bytes and as JSON. */
+import { type Bounds, boundsOf, type IfJsonChanges, isIn, type JsonOf, keyToString } from '@balsa/machine/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
-import { keyToString } from '../../backend/byte-string.js'
-import { type Bounds, boundsOf, isIn } from '../../model/key-range.js'
 import { checkCall } from '../../api/calls/call-options.js'
 import { invalid, toKey } from '../../api/calls/selection.js'
 import { type BytesLike, type CallOptions, type JsonEvent, keyText, type KeyValue } from '../../api/store-types.js'
 import { type Changes, nameOf, type Scope } from './contents.js'
 import type { Follower } from './follower.js'
 import type { JsonMirror, Mirror, MirrorBase, MirrorChange } from './types.js'
-import type { IfJsonChanges, JsonOf } from '../../model/json.js'
 
 const STALE_HINT = 'Check that a majority of the members is running and reachable. Reads resume when the mirror has caught up.'
 

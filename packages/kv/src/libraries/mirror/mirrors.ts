@@ -1,9 +1,5 @@
 /** The open mirrors of one store. A write that may change one of them is acknowledged only when that mirror shows it. */
-import { keyToString } from '../../backend/byte-string.js'
-import { queueKey } from '../../model/lease-ids.js'
-import type { CommandResult } from '../../model/result.js'
-import { type Bounds, boundsOf, isIn } from '../../model/key-range.js'
-import type { Txn } from '../../model/txn.js'
+import { type Bounds, boundsOf, type CommandResult, isIn, keyToString, queueKey, type Txn } from '@balsa/machine/internal'
 import { checkCall } from '../../api/calls/call-options.js'
 import type { Draft } from '../../api/calls/draft.js'
 import { isSingle, positive, toBytes, toKeyRange } from '../../api/calls/selection.js'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { keyFromString } from '../../backend/byte-string.js'
-import { encodeCommand } from '../../model/command.js'
+import { keyFromString } from '../../../../machine/src/backend/byte-string.js'
+import { encodeCommand } from '../../../../machine/src/model/command.js'
 import { currentLog, LinkedStore } from './linked-store.test-support.js'
 
 function setup(version: number, keys: number, valueBytes = 1) {

@@ -1,6 +1,6 @@
+import type { IfJsonChanges, JsonOf } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import type { BytesLike, CallOptions, JsonEvent, KeyValue } from '../../api/store-types.js'
-import type { IfJsonChanges, JsonOf } from '../../model/json.js'
 
 /** Options of `store.mirror`. `signal` and `deadlineMs` apply to the first load only, which by default goes on while it progresses. */
 export interface MirrorOptions extends CallOptions {

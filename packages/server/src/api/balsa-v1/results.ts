@@ -1,4 +1,4 @@
-import { type CommandResult, refusalError } from '@balsa/kv'
+import { type CommandResult, refusalError } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 
 /**

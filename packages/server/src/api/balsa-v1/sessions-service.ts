@@ -1,5 +1,4 @@
-import { CLIENT_NONCE_BYTES, type SessionCommand } from '@balsa/kv'
-import { BalsaError, type Random } from '@balsa/raft'
+import { CLIENT_NONCE_BYTES, type SessionCommand } from '@balsa/machine/internal'
 import {
   type CloseSessionRequest,
   type CloseSessionResponseInit,
@@ -9,6 +8,7 @@ import {
   type OpenSessionResponseInit,
   SessionsService as SessionMethods,
 } from '@balsa/proto/balsa-v1'
+import { BalsaError, type Random } from '@balsa/raft'
 import { type Endpoint, unary } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { rethrow } from './errors.js'

@@ -1,5 +1,4 @@
-import type { CommandResult, WriteCommand, WriteStamp } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
+import type { CommandResult, WriteCommand, WriteStamp } from '@balsa/machine/internal'
 import {
   type AppendRequest,
   type AppendResponseInit,
@@ -10,6 +9,7 @@ import {
   type WriteResponseInit,
 } from '@balsa/proto/balsa-v1'
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from '@balsa/proto/etcdserverpb'
+import { BalsaError } from '@balsa/raft'
 import { type Endpoint, unary } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { deleteResponse, deleteToModel, putCommand, putResponse, putToModel, single, txnResponse, txnToModel } from '../etcd/txn.js'

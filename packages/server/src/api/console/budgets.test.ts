@@ -1,5 +1,5 @@
-import { keyFromString as bytes, keyToString, type TxnOperation } from '@balsa/kv'
 import { NodeClock } from '@balsa/host'
+import { keyFromString as bytes, keyToString, type TxnOperation } from '@balsa/machine/internal'
 import { describe, expect, it } from 'vitest'
 import { etcdMember, LocalStore } from '../etcd/local-store.test-support.js'
 import { findNamespaces } from './namespaces.js'

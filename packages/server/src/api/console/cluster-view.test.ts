@@ -1,4 +1,4 @@
-import type { AdminAnswer } from '@balsa/kv'
+import type { AdminAnswer } from '@balsa/machine/internal'
 import { BalsaError, ManualClock } from '@balsa/raft'
 import { afterEach, describe, expect, it } from 'vitest'
 import { formatId } from '../../base/ids.js'

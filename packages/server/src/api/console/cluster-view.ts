@@ -2,18 +2,8 @@
  * Collects the state of the whole cluster for the console. The browser may contact only the member that served the page, so that member
  * queries the others.
  */
-import type {
-  AdminAnswer,
-  AdminRequest,
-  AlarmDetail,
-  AlarmKind,
-  KvStats,
-  MemberDetail,
-  MembershipRole,
-  MemberStatus,
-  MemberSummary,
-  MembersView,
-} from '@balsa/kv'
+import type { AlarmDetail, AlarmKind, MemberDetail, MembershipRole, MemberStatus, MemberSummary, MembersView } from '@balsa/kv'
+import type { AdminAnswer, AdminRequest, KvStats } from '@balsa/machine/internal'
 import { asMemberId, BalsaError, type Clock, type MemberId } from '@balsa/raft'
 import { allAlarms, type Divergence, type PeerClient, type Readiness, type RoutedCallOptions } from '@balsa/service'
 import { formatId } from '../../base/ids.js'

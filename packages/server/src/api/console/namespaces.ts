@@ -5,7 +5,8 @@
  * of the page's last key: behind each folder, and where its queues would begin. Those parts go first, so a folder of a million sessions
  * delays the others by one page.
  */
-import { boundsOf, type ByteString, keyFromString, PLAIN_RANGE, prefixRange, type RangeRequest } from '@balsa/kv'
+import { prefixRange } from '@balsa/kv'
+import { boundsOf, type ByteString, keyFromString, PLAIN_RANGE, type RangeRequest } from '@balsa/machine/internal'
 import type { Caller, Endpoint } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { resultOf } from '../etcd/range.js'

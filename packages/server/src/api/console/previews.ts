@@ -1,5 +1,5 @@
 /** `/console/previews`: the start of each listed value, and its time left. etcd's API sends only whole values, and one TTL per call. */
-import { type KeyEntry, PLAIN_RANGE } from '@balsa/kv'
+import { type KeyEntry, PLAIN_RANGE } from '@balsa/machine/internal'
 import type { Caller, Endpoint, UnaryEndpoint } from '../etcd/endpoint.js'
 import { etcdError } from '../etcd/errors.js'
 import type { EtcdMember } from '../etcd/member.js'

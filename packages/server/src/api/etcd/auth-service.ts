@@ -1,7 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { type Access, type AuthChange, isRoot, type KeyRange, type Permission as Right, ROOT } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { type Access, type AuthChange, isRoot, type KeyRange, type Permission as Right, ROOT } from '@balsa/machine/internal'
 import { type Permission, Permission_Type } from '@balsa/proto/authpb'
 import {
   type AuthenticateRequest,
@@ -12,6 +10,8 @@ import {
   type AuthUserGetResponseInit,
   type ResponseHeaderInit,
 } from '@balsa/proto/etcdserverpb'
+import { BalsaError } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { BCRYPT } from '../../auth/passwords.js'
 import { type Endpoint, unary } from './endpoint.js'
 import { etcdError, statusOfCode, rethrow, statusOfError } from './errors.js'

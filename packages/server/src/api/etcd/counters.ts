@@ -1,5 +1,5 @@
 /** etcd counters that have no counterpart among Balsa's own metrics. */
-import type { OperationOutcome } from '@balsa/kv'
+import type { OperationOutcome } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { metricHeader } from '../../base/metrics/registry.js'
 

@@ -1,4 +1,4 @@
-import { type GuardedWatcher, type KeyEntry, keyFromString, type WatchDelivery, type WatchRequest } from '@balsa/kv'
+import { type GuardedWatcher, type KeyEntry, keyFromString, type WatchDelivery, type WatchRequest } from '@balsa/machine/internal'
 import type { KeyValueInit } from '@balsa/proto/mvccpb'
 import {
   type CampaignRequest,

@@ -7,10 +7,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { NodeClock } from '@balsa/host'
-import type { AuthChange } from '@balsa/kv'
-import { BalsaError } from '@balsa/raft'
-import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import type { AuthChange } from '@balsa/machine/internal'
 import {
   decodePutResponse,
   decodeRangeResponse,
@@ -20,7 +17,10 @@ import {
   encodeWatchRequest,
   type PutRequestInit,
 } from '@balsa/proto/etcdserverpb'
+import { BalsaError } from '@balsa/raft'
 import { DEFAULT_REQUEST_LIMITS, GuardedStore } from '@balsa/service'
+import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createHttpServer } from '../../listener/http.js'
 import { SILENT_LOGGER } from '../../base/logger.js'
 import { createMemberMetrics } from '../../base/metrics/member-metrics.js'

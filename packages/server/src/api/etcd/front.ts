@@ -1,7 +1,8 @@
 /** Serves a member's etcd API over gRPC, and as JSON over HTTP/1.1. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { MAX_REQUEST_BYTES, type Principal } from '@balsa/kv'
+import { MAX_REQUEST_BYTES } from '@balsa/kv'
+import type { Principal } from '@balsa/machine/internal'
 import type { MemberStore } from '@balsa/service'
 import type { AccessGate } from '@balsa/service/internal'
 import { createGrpcServer, type GrpcServer, type GrpcServerOptions } from '../../transport/grpc/grpc-server.js'

@@ -4,9 +4,9 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
-import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { LARGE_REQUEST_BYTES } from '@balsa/machine/internal'
 import { fromJsonText, type MessageType, toJson, toJsonPieces } from '@balsa/proto'
-import { LARGE_REQUEST_BYTES } from '@balsa/kv'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { RequestMemory, UNCOUNTED_BYTES } from '@balsa/service'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { parseGrpcTimeout } from '../../transport/grpc/timeout.js'

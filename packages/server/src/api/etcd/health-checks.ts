@@ -1,5 +1,5 @@
 /** etcd's health pages: `/health`, and the named checks of `/livez` and `/readyz`. */
-import { type KvStats, saysFull } from '@balsa/kv'
+import { type KvStats, saysFull } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'

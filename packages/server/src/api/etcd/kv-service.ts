@@ -1,16 +1,18 @@
-import { canWrite, type CommandResult, type KeyEntry, type QueryCaller, type RangeAnswer, type Txn } from '@balsa/kv'
-import { decodeRangeResponse, encodeRangeResponse, KVService } from '@balsa/proto/etcdserverpb'
-import type {
-  CompactionRequest,
-  CompactionResponseInit,
-  DeleteRangeRequest,
-  DeleteRangeResponseInit,
-  PutRequest,
-  PutResponseInit,
-  RangeRequest,
-  RangeResponseInit,
-  TxnRequest,
-  TxnResponseInit,
+import { canWrite, type CommandResult, type KeyEntry, type QueryCaller, type RangeAnswer, type Txn } from '@balsa/machine/internal'
+import {
+  type CompactionRequest,
+  type CompactionResponseInit,
+  decodeRangeResponse,
+  type DeleteRangeRequest,
+  type DeleteRangeResponseInit,
+  encodeRangeResponse,
+  KVService,
+  type PutRequest,
+  type PutResponseInit,
+  type RangeRequest,
+  type RangeResponseInit,
+  type TxnRequest,
+  type TxnResponseInit,
 } from '@balsa/proto/etcdserverpb'
 import type { KeyValueInit } from '@balsa/proto/mvccpb'
 import { EncodedAnswer, type Endpoint, serverStream, type Sink, unary } from './endpoint.js'

@@ -1,6 +1,5 @@
-import { behindKey, behindLease } from '@balsa/kv'
-import { isKeyLease } from '@balsa/kv/internal'
-import type { Random } from '@balsa/raft'
+import { behindKey, behindLease, isKeyLease } from '@balsa/machine/internal'
+import type { MessageType } from '@balsa/proto'
 import {
   LeaseLeasesResponseType,
   LeaseTimeToLiveResponseType,
@@ -15,6 +14,7 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
 } from '@balsa/proto/etcdserverpb'
+import type { Random } from '@balsa/raft'
 import { GrpcCode } from '../../transport/grpc/status.js'
 import { bidi, type Caller, EncodedAnswer, type Endpoint, type Sink, unary } from './endpoint.js'
 import { etcdError, statusOfError } from './errors.js'
@@ -22,7 +22,6 @@ import { answerInOrder } from './in-order.js'
 import type { EtcdMember } from './member.js'
 import { keyBytes } from './range.js'
 import { untilEnd } from './stream-end.js'
-import type { MessageType } from '@balsa/proto'
 
 const MAX_TTL_SECONDS = 9_000_000_000
 /** The most renewals in flight on one keep-alive stream. */

@@ -9,7 +9,7 @@ import {
   MAX_TXN_ANSWER_BYTES,
   refusalOf,
   type WriteCommand,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { MAX_REQUEST_FIELDS } from '@balsa/proto'
 import type { ErrorCode } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'

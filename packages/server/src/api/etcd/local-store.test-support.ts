@@ -1,5 +1,6 @@
 /** A single in-memory store that applies commands at once, for testing the API layers. */
-import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine, type MemberStatus } from '@balsa/kv'
+import type { MemberStatus } from '@balsa/kv'
+import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
 import { type AgedAnswer, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
 import { type ClientCommand, DEFAULT_REQUEST_LIMITS, type MemberStore, type ReadOptions } from '@balsa/service'
 import { Authenticator } from '../../auth/authenticator.js'

@@ -1,4 +1,4 @@
-import type { TxnOutcome } from '@balsa/kv'
+import type { TxnOutcome } from '@balsa/machine/internal'
 import { toJsonPieces, toJsonText } from '@balsa/proto'
 import { decodeTxnResponse, encodeTxnResponse, TxnResponseType } from '@balsa/proto/etcdserverpb'
 import { expect, it } from 'vitest'

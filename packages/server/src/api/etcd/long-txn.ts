@@ -1,4 +1,4 @@
-import type { KeyEntry, OperationOutcome, TxnOutcome } from '@balsa/kv'
+import type { KeyEntry, OperationOutcome, TxnOutcome } from '@balsa/machine/internal'
 import { MessageParts } from '@balsa/proto'
 import {
   decodeRangeResponse,

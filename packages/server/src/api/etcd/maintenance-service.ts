@@ -1,4 +1,5 @@
-import { type AlarmKind, type KeyEntry, type KvStats, PLAIN_RANGE } from '@balsa/kv'
+import type { AlarmKind } from '@balsa/kv'
+import { type KeyEntry, type KvStats, PLAIN_RANGE } from '@balsa/machine/internal'
 import {
   type AlarmMember,
   type AlarmRequest,

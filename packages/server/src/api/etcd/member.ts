@@ -14,9 +14,9 @@ import {
   type RangeRequest,
   Scheduler,
   type WriteCommand,
-} from '@balsa/kv'
-import { type AgedAnswer, BalsaError, type Clock, type Random, type ReplicaEvent, type Timer, toPublicId } from '@balsa/raft'
+} from '@balsa/machine/internal'
 import { type AlarmMember, AlarmType, type ResponseHeaderInit } from '@balsa/proto/etcdserverpb'
+import { type AgedAnswer, BalsaError, type Clock, type Random, type ReplicaEvent, type Timer, toPublicId } from '@balsa/raft'
 import {
   allAlarms,
   type ClientCommand,

@@ -1,6 +1,7 @@
 /** The inputs of the metrics that etcd's dashboards and alerts use. `/metrics` lists these metrics after Balsa's own. */
 import { readdirSync, statSync } from 'node:fs'
-import type { BackendDisk, KvStats, MemberStatus } from '@balsa/kv'
+import type { MemberStatus } from '@balsa/kv'
+import type { BackendDisk, KvStats } from '@balsa/machine/internal'
 import { toPublicId } from '@balsa/raft'
 import type { MemberMetrics } from '../../base/metrics/member-metrics.js'
 import { formatValue, metricHeader } from '../../base/metrics/registry.js'

@@ -1,5 +1,5 @@
 import { crc32 } from '@balsa/host'
-import type { KeyEntry } from '@balsa/kv'
+import type { KeyEntry } from '@balsa/machine/internal'
 import { describe, expect, it } from 'vitest'
 import { PairsHash } from './pairs-hash.js'
 

@@ -1,5 +1,5 @@
 import { crc32 } from '@balsa/host'
-import type { KeyEntry } from '@balsa/kv'
+import type { KeyEntry } from '@balsa/machine/internal'
 
 const BATCH_BYTES = 64 * 1024
 /** The fixed part of a pair: key and value lengths, revisions, version and lease. */

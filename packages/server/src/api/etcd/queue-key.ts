@@ -2,6 +2,7 @@
  * The wait queue of locks and elections. Each waiter has a key `name/lease`, and the oldest key is the holder. etcd's client-side recipes
  * use the same layout, so both kinds of client interoperate.
  */
+import { prefixRange } from '@balsa/kv'
 import {
   type Compare,
   keyFromString,
@@ -9,9 +10,8 @@ import {
   type KeyEntry,
   type KeyRange,
   PLAIN_RANGE,
-  prefixRange,
   type RangeRequest,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import type { Caller } from './endpoint.js'
 import { etcdError, statusOfCode, statusOfError } from './errors.js'
 import { grantDrawn } from './lease-service.js'

@@ -9,7 +9,7 @@ import {
   type RangeRequest as ModelRange,
   type RangeResult,
   SORT_TARGETS,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import { Writer } from '@balsa/proto'
 import {
   RangeRequest_SortOrder,

@@ -1,7 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { type BackendDisk, KvStateMachine } from '@balsa/kv'
-import { asMemberId, BalsaError, SeededRandom, ManualClock } from '@balsa/raft'
-import type { Divergence, Suspect } from '@balsa/service'
+import { type BackendDisk, KvStateMachine } from '@balsa/machine/internal'
 import {
   AlarmRequest_AlarmAction,
   AlarmType,
@@ -9,6 +7,8 @@ import {
   DowngradeRequest_DowngradeAction,
   newPutRequest,
 } from '@balsa/proto/etcdserverpb'
+import { asMemberId, BalsaError, SeededRandom, ManualClock } from '@balsa/raft'
+import type { Divergence, Suspect } from '@balsa/service'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { ClusterService } from './cluster-service.js'
 import { ETCD_ERRORS } from './errors.js'

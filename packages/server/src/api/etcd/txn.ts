@@ -10,7 +10,7 @@ import {
   type TxnOperation,
   type TxnOutcome,
   type WriteCommand,
-} from '@balsa/kv'
+} from '@balsa/machine/internal'
 import {
   type Compare,
   Compare_CompareTarget,

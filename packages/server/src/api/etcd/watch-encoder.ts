@@ -1,4 +1,4 @@
-import type { RefusalCode, StoreEvent } from '@balsa/kv'
+import type { RefusalCode, StoreEvent } from '@balsa/machine/internal'
 import { decodeWatchResponse, encodeWatchResponse, type WatchResponse, type WatchResponseInit } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import { type EventInit, Event_EventType } from '@balsa/proto/mvccpb'

@@ -1,7 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { type AuthChange, ROOT, type WatchDelivery } from '@balsa/kv'
-import { BalsaError, type ManualClock } from '@balsa/raft'
-import { GuardedStore, type MemberStore } from '@balsa/service'
+import { type AuthChange, ROOT, type WatchDelivery } from '@balsa/machine/internal'
 import {
   decodeWatchRequest,
   encodeWatchRequest,
@@ -9,6 +7,8 @@ import {
   type WatchRequest,
   type WatchResponseInit,
 } from '@balsa/proto/etcdserverpb'
+import { BalsaError, type ManualClock } from '@balsa/raft'
+import { GuardedStore, type MemberStore } from '@balsa/service'
 import { Authenticator } from '../../auth/authenticator.js'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { etcdMember, LocalStore } from './local-store.test-support.js'

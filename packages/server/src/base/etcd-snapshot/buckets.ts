@@ -1,6 +1,5 @@
 /** Converts a Balsa state to the buckets of etcd's database. The header of etcd-snapshot.ts in the `balsa` package describes them. */
-import { ACCESSES, type AuthState, keyFromString, type Role, type User } from '@balsa/kv'
-import type { StateExport } from '@balsa/kv/internal'
+import { ACCESSES, type AuthState, keyFromString, type Role, type StateExport, type User } from '@balsa/machine/internal'
 import { authpb, mvccpb } from '@balsa/proto'
 import type { BoltEntry } from './bolt-writer.js'
 

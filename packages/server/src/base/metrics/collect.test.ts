@@ -1,4 +1,4 @@
-import type { KvStats } from '@balsa/kv'
+import type { KvStats } from '@balsa/machine/internal'
 import { asIndex, asMemberId, asTerm, foundingConfiguration, ManualClock, type PeerReplication, type ReplicaStatus } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
 import { type CollectSources, collectMetrics } from './collect.js'

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { Scheduler } from '@balsa/kv'
+import { Scheduler } from '@balsa/machine/internal'
 import type { Clock, Timer } from '@balsa/raft'
 import { ReadThrottle } from '@balsa/service'
 import type { Http2Connection } from './connection.js'
