@@ -63,11 +63,12 @@ export default {
         'src/bin/*.ts',
         'src/**/*.test.ts',
         'src/{keyv,socket-io,express-session,express-rate-limit,fastify-session,fastify-rate-limit}.ts',
-        'src/**/*.worker.ts',
       ],
       project: ['src/**/*.ts'],
       ignoreDependencies: [...bundled, ...peers],
     },
+    'packages/node': { entry: ['src/**/*.test.ts', 'src/**/*.worker.ts'], project: ['src/**/*.ts'] },
+    'packages/adapters': { entry: ['src/**/*.test.ts'], project: ['src/**/*.ts'], ignoreDependencies: peers },
     'packages/host': {
       entry: ['src/index.ts', 'src/**/*.test.ts'],
       project: ['src/**/*.ts'],

@@ -80,7 +80,7 @@ export const entryPoints = () => [
   ...lowerPackages().flatMap((folder) => {
     const { name, exports } = manifestOf(folder)
     return Object.entries(exports)
-      .filter(([path]) => path !== './internal')
+      .filter(([path]) => !path.startsWith('./internal'))
       .map(([path, target]) => ({
         name: basename(folder) + path.slice(1),
         file: join(folder, target.default),
@@ -122,9 +122,9 @@ async function writeLibraries() {
         external: isExternal,
         plugins: [libraries, SHARED_WORKER, LATE_BUILTINS],
       },
-      { keyv: compiled('keyv'), connect: compiled('connect'), index: compiled('index') },
+      { keyv: compiled('keyv'), connect: join(root, 'packages/node/dist/connect.js'), index: compiled('index') },
     ),
-    writeWorker(compiled('embedded/member.worker'), libraries, BUNDLE),
+    writeWorker(join(root, 'packages/node/dist/embedded/member.worker.js'), libraries, BUNDLE),
   ])
   writeCommonJs(chunks, BUNDLE)
 }

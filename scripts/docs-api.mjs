@@ -34,7 +34,7 @@ function writeModules(folder) {
   })
 }
 
-const folder = mkdtempSync(join(root, 'packages/balsa/dist/api-'))
+const folder = mkdtempSync(join(root, 'packages/node/dist/api-'))
 try {
   const entryPoints = writeModules(folder)
   const tsconfig = join(folder, 'tsconfig.json')

@@ -62,6 +62,10 @@ export const PACKAGES = [
   { name: 'sim', layer: 6, isDeterministic: true },
   { name: 'console', layer: 7 },
   { name: 'playground', layer: 7 },
+  { name: 'node', layer: 8 },
+  { name: 'replicate', layer: 9 },
+  { name: 'adapters', layer: 9 },
+  { name: 'cli', layer: 9 },
   { name: 'balsa', layer: 10 },
 ]
 

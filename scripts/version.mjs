@@ -21,7 +21,7 @@ const IN_TARBALL_OR_IMAGE = after(/\bbalsa[-:]/)
 /** @type {[path: string, pattern: RegExp][]} */
 const COPIES = [
   ['package-lock.json', IN_MANIFEST],
-  ['packages/balsa/src/cli/version.ts', IN_SOURCE],
+  ['packages/cli/src/version.ts', IN_SOURCE],
   ['packages/server/src/base/version.ts', IN_SOURCE],
 ]
 for (const name of readdirSync(join(root, 'packages'))) COPIES.push([`packages/${name}/package.json`, IN_MANIFEST])

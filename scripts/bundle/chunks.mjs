@@ -12,6 +12,7 @@ import { root } from '../processes.mjs'
 
 const VIRTUAL = '/balsa/'
 const FACADE = '.facade.js'
+const TOP_PACKAGES = new Set(['node', 'replicate', 'adapters', 'cli', 'balsa'])
 const isNamespace = (/** @type {string} */ name) => name.endsWith('_exports')
 
 /** @typedef {Map<string, import('rolldown').OutputChunk>} Modules by virtual path */
@@ -33,7 +34,7 @@ function pathOf(modules, file) {
 
 /**
  * Assigns modules to chunks. A tier is an entry file with its static imports, and gets one chunk per package. Imports lead only to
- * earlier tiers and lower packages, so these chunks have no cycles. The bundler places the `balsa` package's own modules, except
+ * earlier tiers and lower packages, so these chunks have no cycles. The bundler places the modules of TOP_PACKAGES, except
  * those of `connect`, so that the bundle of an application that only connects can omit the server.
  * @param {Modules} modules @param {Readonly<Record<string, string>>} tiers
  */
@@ -45,7 +46,7 @@ function assignChunks(modules, tiers) {
     const module = modules.get(path)
     if (module === undefined || chunks.has(path)) return
     const folder = /packages[\\/](\w+)[\\/]dist/.exec(module.facadeModuleId ?? '')?.[1] ?? 'shared'
-    chunks.set(path, folder === 'balsa' && tier !== 'connect' ? null : `${tier}-${folder}`)
+    chunks.set(path, TOP_PACKAGES.has(folder) && tier !== 'connect' ? null : `${tier}-${folder}`)
     for (const file of module.imports) visit(VIRTUAL + file, tier)
   }
   for (const [tier, file] of Object.entries(tiers)) visit(pathOf(modules, file), tier)

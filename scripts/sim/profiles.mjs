@@ -20,6 +20,6 @@ export async function runProfile(runSeed, seed, profile, onTrace) {
       globals: globalThis,
       ...(onTrace && { onTrace }),
     })
-  const { runDeploySeed } = await import('../../packages/balsa/dist/replicate/simulation/deploy-run.js')
+  const { runDeploySeed } = await import('../../packages/replicate/dist/simulation/deploy-run.js')
   return runDeploySeed(seed, onTrace)
 }

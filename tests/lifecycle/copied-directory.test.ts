@@ -6,7 +6,7 @@ import type { EmbeddingOptions } from '@balsa/server/internal'
 import { replicate } from 'balsa'
 import { freePorts, listenOn } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
-import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { run as balsactl } from '../../packages/cli/src/cli.test-support.js'
 import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite, type Start } from './sites.js'
 

@@ -5,7 +5,7 @@ import { SILENT_LOGGER } from '@balsa/server'
 import { connect, openStore } from 'balsa'
 import { freePorts } from 'test-ports'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { run as balsactl } from '../../packages/cli/src/cli.test-support.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite, type Start } from './sites.js'
 
 const HEALS = { replaceLostDisk: true }

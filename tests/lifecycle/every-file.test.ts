@@ -5,7 +5,7 @@ import { type Command, keyFromString, keyToString, MemoryBackend, type TableRead
 import { BalsaError, isDamage, MemoryFileSystem, SeededRandom, surveyStore } from '@balsa/raft'
 import { commandsAfter } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
-import { checkFiles } from '../../packages/balsa/src/cli/doctor/directory.js'
+import { checkFiles } from '../../packages/cli/src/doctor/directory.js'
 import { listCheckpoints } from '../../packages/engine/src/internal/index.js'
 import { tablesIn } from '../../packages/host/src/storage/engine-files.js'
 import { VersionReader } from '../../packages/machine/src/mvcc/reader.js'

@@ -5,7 +5,7 @@ import { NodeFileSystem } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
 import { connect } from 'balsa'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { run as balsactl } from '../../packages/cli/src/cli.test-support.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
 
 it.each(Object.keys(ENTRY_POINTS) as EntryPoint[])("%s writes when only root's reserved blocks are free", async (entryPoint) => {

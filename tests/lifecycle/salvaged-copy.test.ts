@@ -2,7 +2,7 @@
 import { cp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { openStore } from 'balsa'
 import { expect, it } from 'vitest'
-import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { run as balsactl } from '../../packages/cli/src/cli.test-support.js'
 import { nodeSite } from './sites.js'
 
 const valueOf = (at: number) => `<value ${at}>`.padStart(4000)

@@ -9,7 +9,7 @@ import type { EmbeddingOptions } from '@balsa/server/internal'
 import { connect, openStore, Replica, replicate } from 'balsa'
 import { freePorts } from 'test-ports'
 import { onTestFinished, vi } from 'vitest'
-import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { run as balsactl } from '../../packages/cli/src/cli.test-support.js'
 import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 
 export interface Node {

@@ -3,7 +3,7 @@ import { Socket } from 'node:net'
 import { PeerPort } from '@balsa/host'
 import { Replica } from 'balsa'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { run } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { run } from '../../packages/cli/src/cli.test-support.js'
 import { DurableWordList } from '../../packages/raft/src/replica/durable-list.test-support.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
 

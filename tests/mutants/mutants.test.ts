@@ -6,7 +6,7 @@ import { seedOf } from './seeds.mjs'
 import { document } from './table.mjs'
 
 const sources = new URL('../../packages/sim/src/', import.meta.url)
-const DEPLOY_RUN = '../../balsa/src/replicate/simulation/deploy-run.ts'
+const DEPLOY_RUN = '../../replicate/src/simulation/deploy-run.ts'
 /** Matches a check's name in the simulator's source: an observer's name, or an argument of a call that reports a violation. */
 const CHECK_NAME =
   /(?:\bname = |(?:violate|Violation|#commits|#require|#succeeds)\(\s*(?:[\w.#]+,\s*)?)'([a-z]+(?:-[a-z]+)+|linearizability)'/g

@@ -108,7 +108,7 @@ test('a write succeeds right after compacting, defragmenting and clearing the qu
 test('the users of an etcd snapshot log in and keep their permissions', async () => {
   await cluster.kill(member)
   rmSync(member.dataDir, { recursive: true })
-  writeFileSync(join(directory, 'etcd.db'), gunzipSync(readFileSync(join(root, 'packages/balsa/src/restore/testdata/etcd.db.gz'))))
+  writeFileSync(join(directory, 'etcd.db'), gunzipSync(readFileSync(join(root, 'packages/node/src/restore/testdata/etcd.db.gz'))))
   await documented('restore etcd.db', ...initialCluster)
   await start()
   for (const login of [

@@ -10,7 +10,7 @@ import { test } from 'node:test'
 import { Worker } from 'node:worker_threads'
 import { dailyCallConformance, storeConformance } from '@balsa/kv/conformance'
 // Not the bundle, because the conformance suite must get instances of its own classes.
-import { openStore } from '../../packages/balsa/dist/open-store.js'
+import { openStore } from '../../packages/node/dist/open-store.js'
 import { until } from '../support/local-cluster.mjs'
 import { pickPort } from '../support/ports.mjs'
 import { Machine } from './shared-process.mjs'

@@ -16,7 +16,7 @@ import { root } from '../../scripts/processes.mjs'
 import { releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 
-const SNAPSHOT = join(root, 'packages/balsa/src/restore/testdata/etcd.db.gz')
+const SNAPSHOT = join(root, 'packages/node/src/restore/testdata/etcd.db.gz')
 /** The auth revision of etcd when it saved the snapshot. */
 const ETCD_REVISION = 9
 

@@ -3,7 +3,7 @@
  * Describes the public surface of a built checkout. `node tests/release/public-api.mjs CHECKOUT` prints it as the snapshot of a release:
  * one line for each name, with the facts that later releases must keep.
  */
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
@@ -19,7 +19,8 @@ export async function publicApi(checkout) {
   const load = (path) => import(pathToFileURL(join(checkout, 'packages', path)).href)
   const { ERROR_FAMILIES } = await load('raft/dist/index.js')
   const { FLAG_NAMES } = await load('server/dist/index.js')
-  const { main } = await load('balsa/dist/cli/main.js')
+  // Up to 0.8.0, the commands were part of the package `balsa`.
+  const { main } = await load(existsSync(join(checkout, 'packages/cli')) ? 'cli/dist/main.js' : 'balsa/dist/cli/main.js')
   return new Map([
     ...exportsOf(checkout),
     ...Object.entries(ERROR_FAMILIES).map(([code, family]) => /** @type {Item} */ ([`error ${code}`, [family]])),
@@ -35,7 +36,7 @@ function exportsOf(checkout) {
   const entries = manifestOf(checkout).workspaces.flatMap((/** @type {string} */ folder) => {
     const { name, exports } = manifestOf(join(checkout, folder))
     const typed = Object.entries(exports).filter(
-      ([path, target]) => target.types !== undefined && !path.includes('*') && path !== './internal',
+      ([path, target]) => target.types !== undefined && !path.includes('*') && !path.startsWith('./internal'),
     )
     return typed.map(([path, target]) => ({ name: name + path.slice(1), file: join(checkout, folder, target.types) }))
   })

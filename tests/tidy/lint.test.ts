@@ -11,8 +11,8 @@ const calls = (count: number): string => 'void 0\n'.repeat(count)
 
 /** A file below packages/, its text, and the rule that it breaks. */
 const SAMPLES: readonly (readonly [string, string, string | null])[] = [
-  ['balsa/src/cli/*.ts', "import type { B } from './sample1.js'\nexport type A = B[]", 'no-cycle'],
-  ['balsa/src/cli/*.ts', "import type { A } from './sample0.js'\nexport type B = A[]", 'no-cycle'],
+  ['cli/src/*.ts', "import type { B } from './sample1.js'\nexport type A = B[]", 'no-cycle'],
+  ['cli/src/*.ts', "import type { A } from './sample0.js'\nexport type B = A[]", 'no-cycle'],
   ...PACKAGES.map(
     ({ name, isDeterministic }) => [`${name}/src/*.ts`, 'Date.now()', isDeterministic ? 'no-restricted-globals' : null] as const,
   ),

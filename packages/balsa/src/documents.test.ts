@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { run } from './cli/cli.test-support.js'
-import { EXIT_MEANINGS } from './cli/io.js'
+import { run } from '../../cli/src/cli.test-support.js'
+import { EXIT_MEANINGS } from '../../cli/src/io.js'
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 

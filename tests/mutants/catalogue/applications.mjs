@@ -52,13 +52,13 @@ export const applications = [
   {
     key: 'U8',
     title: 'changes are applied to another state than they were computed on',
-    patches: [['balsa/replicate/command-machine', 'base !== data.version || data.mode', 'data.mode']],
-    tests: ['packages/balsa/src/replicate/command-machine.test.ts'],
+    patches: [['replicate/command-machine', 'base !== data.version || data.mode', 'data.mode']],
+    tests: ['packages/replicate/src/command-machine.test.ts'],
   },
   {
     key: 'U9',
     title: 'the changes of a command stay visible before they are committed',
-    patches: [['balsa/replicate/state/transaction', 'draft.rollBack(savepoint);', '']],
-    tests: ['packages/balsa/src/replicate/state/transaction.test.ts'],
+    patches: [['replicate/state/transaction', 'draft.rollBack(savepoint);', '']],
+    tests: ['packages/replicate/src/state/transaction.test.ts'],
   },
 ]

@@ -1,7 +1,7 @@
 // @ts-check
 /** Bugs in the state that a member serves after a restart, and in how `replicate()` handles deploys and bad commands. */
 
-const FIELD_RULES = ['packages/balsa/src/replicate/field-rules.test.ts']
+const FIELD_RULES = ['packages/replicate/src/field-rules.test.ts']
 const RECOVERY = ['packages/raft/src/replica/recovery.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -21,43 +21,43 @@ export const deploys = [
   {
     key: 'Y3',
     title: 'a subscription gets a previous value from before the restart',
-    patches: [['balsa/replicate/subscriptions', 'isHidden ? subscription.last : previous', 'previous']],
+    patches: [['replicate/subscriptions', 'isHidden ? subscription.last : previous', 'previous']],
     swarm: ['deploy'],
   },
   {
     key: 'Y4',
     title: 'a member that lacks a migration runs commands',
-    patches: [['balsa/replicate/migrator', '!program.migrations.has(name))', 'false)']],
+    patches: [['replicate/migrator', '!program.migrations.has(name))', 'false)']],
     swarm: ['deploy'],
   },
   {
     key: 'Y5',
     title: 'old code runs the calls of new code',
-    patches: [['balsa/replicate/routing', '!migrations.every((name) => own.has(name))', 'false']],
+    patches: [['replicate/routing', '!migrations.every((name) => own.has(name))', 'false']],
     swarm: ['deploy'],
   },
   {
     key: 'Y6',
     title: 'a call that hung its runner is run by the next one without a limit',
-    patches: [['balsa/replicate/suspects', 'if (connections > 0)', 'if (false)']],
+    patches: [['replicate/suspects', 'if (connections > 0)', 'if (false)']],
     swarm: ['deploy'],
   },
   {
     key: 'Y7',
     title: 'a backup forgets the migrations that the state requires, and the fields that it has had',
-    patches: [['balsa/replicate/command-machine', '...(schema && { schema }), ', '']],
+    patches: [['replicate/command-machine', '...(schema && { schema }), ', '']],
     swarm: ['deploy'],
   },
   {
     key: 'Y8',
     title: 'a key that a command deleted comes back from initial',
-    patches: [['balsa/replicate/new-fields', 'this.#known.has(id) && !this.#before.has(id)', 'false']],
+    patches: [['replicate/new-fields', 'this.#known.has(id) && !this.#before.has(id)', 'false']],
     swarm: ['deploy'],
   },
   {
     key: 'Y9',
     title: 'a command computes with a withheld field',
-    patches: [['balsa/replicate/field-guard', '!dependsOn(used, ran, machine, call, draft)', 'true']],
+    patches: [['replicate/field-guard', '!dependsOn(used, ran, machine, call, draft)', 'true']],
     tests: FIELD_RULES,
   },
 ]

@@ -257,8 +257,8 @@ export const membership = [
   {
     key: 'D19',
     title: 'recovery of a lost quorum keeps whichever survivor has the longest log, however old its term',
-    patches: [['balsa/cli/recovery-plan', 'a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex', 'a.lastIndex - b.lastIndex']],
+    patches: [['cli/recovery-plan', 'a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex', 'a.lastIndex - b.lastIndex']],
     swarm: [],
-    tests: ['packages/balsa/src/cli/recovery-plan.test.ts'],
+    tests: ['packages/cli/src/recovery-plan.test.ts'],
   },
 ]

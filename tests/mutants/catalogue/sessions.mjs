@@ -1,71 +1,69 @@
 // @ts-check
 /** Bugs in the session adapters. */
 
-const SESSIONS = ['packages/balsa/src/adapters/sessions.test.ts']
-const HELD = ['packages/balsa/src/adapters/held-responses.test.ts']
+const SESSIONS = ['packages/adapters/src/sessions.test.ts']
+const HELD = ['packages/adapters/src/held-responses.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const sessions = [
   {
     key: 'SA1',
     title: "a renewal overwrites another request's save or logout",
-    patches: [['balsa/adapters/sessions', 'compare: [{ key, modRevision: version.modRevision }]', 'compare: []']],
+    patches: [['adapters/sessions', 'compare: [{ key, modRevision: version.modRevision }]', 'compare: []']],
     tests: SESSIONS,
   },
   {
     key: 'SA2',
     title: 'a renewal lengthens a lifetime that another request has shortened',
-    patches: [['balsa/adapters/sessions', 'if (isShorter(this.lifetimeOf(sessionOf(current)), readLifetimeMs))', 'if (false)']],
+    patches: [['adapters/sessions', 'if (isShorter(this.lifetimeOf(sessionOf(current)), readLifetimeMs))', 'if (false)']],
     tests: SESSIONS,
   },
   {
     key: 'SA3',
     title: "the application's save of an unchanged session stores nothing",
-    patches: [['balsa/adapters/sessions', ' && isOfLibrary()', '']],
+    patches: [['adapters/sessions', ' && isOfLibrary()', '']],
     tests: SESSIONS,
   },
   {
     key: 'SA4',
     title: 'the renewal of a session that is gone stores it again',
-    patches: [
-      ['balsa/adapters/sessions', "=== false)\n                return 'gone'", '=== false) return this.#put(keys, write, read.json)'],
-    ],
+    patches: [['adapters/sessions', "=== false)\n                return 'gone'", '=== false) return this.#put(keys, write, read.json)']],
     tests: SESSIONS,
   },
   {
     key: 'SA5',
     title: "Fastify's key expires during a slow request",
-    patches: [['balsa/adapters/slow-requests', 'if (!this.#sessions.isWriting(key))', 'if (false)']],
+    patches: [['adapters/slow-requests', 'if (!this.#sessions.isWriting(key))', 'if (false)']],
     tests: SESSIONS,
   },
   {
     key: 'SA6',
     title: "Fastify's store returns an ended session whose key was kept for a slow request",
-    patches: [['balsa/fastify-session', '&& hasEnded(read)', '&& false']],
+    patches: [['adapters/fastify-session', '&& hasEnded(read)', '&& false']],
     tests: SESSIONS,
   },
   {
     key: 'SA7',
     title: 'a lifetime that has lost a millisecond counts as a change',
-    patches: [['balsa/adapters/session-json', 'MAX_DRIFT_MS = 1000', 'MAX_DRIFT_MS = 0']],
+    patches: [['adapters/session-json', 'MAX_DRIFT_MS = 1000', 'MAX_DRIFT_MS = 0']],
     tests: SESSIONS,
   },
   {
     key: 'SA8',
     title: 'a change stores a session again whose fixed lifetime has ended',
-    patches: [['balsa/adapters/sessions', 'write.mayCreate ? [timed] : []', '[timed]']],
+    patches: [['adapters/sessions', 'write.mayCreate ? [timed] : []', '[timed]']],
     tests: SESSIONS,
   },
   {
     key: 'SA9',
     title: 'a late error loses a held response that has no body',
-    patches: [['balsa/adapters/held-output', 'this.#output.writableCorked === 0', 'false']],
+    patches: [['adapters/held-output', 'this.#output.writableCorked === 0', 'false']],
     tests: HELD,
   },
   {
     key: 'SA10',
     title: 'an aborted response is completed while its held bytes leave',
-    patches: [['balsa/adapters/held-output', '(isDropping ||= this.#writes.size > 0)', 'false']],
+    patches: [['adapters/held-output', '(isDropping ||= this.#writes.size > 0)', 'false']],
     tests: HELD,
   },
 ]

@@ -85,9 +85,9 @@ export const storeRules = [
   {
     key: 'O9',
     title: 'a call of replicate runs before the one that its member made earlier',
-    patches: [['balsa/replicate/executor', 'isNew && request.isUnordered !== true', 'false']],
+    patches: [['replicate/executor', 'isNew && request.isUnordered !== true', 'false']],
     swarm: ['deploy'],
-    tests: ['packages/balsa/src/replicate/order.test.ts'],
+    tests: ['packages/replicate/src/order.test.ts'],
   },
   {
     key: 'Q1',

@@ -1,5 +1,4 @@
-import { EXIT } from '../cli/io.js'
-import { main } from '../cli/main.js'
+import { EXIT, main } from '@balsa/cli/internal'
 
 const { stdout, stderr } = process
 

@@ -3,7 +3,7 @@ import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { asTerm, DurableStorage, foundingConfiguration, MemoryFileSystem } from '@balsa/raft'
 import { parseConfig, type ServerConfig } from '@balsa/server'
 import { describe, expect, it } from 'vitest'
-import { temporaryDirectory } from '../local-cluster.test-support.js'
+import { temporaryDirectory } from '../../../node/src/local-cluster.test-support.js'
 import { startingPoint } from './starting-point.js'
 
 const base = {

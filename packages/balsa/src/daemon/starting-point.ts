@@ -12,10 +12,10 @@ import {
   sameAddress,
   tokenIdOf,
 } from '@balsa/host/internal'
+import { httpGet } from '@balsa/node/internal'
 import { asMemberId, BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
 import { type BootstrapOptions, type Discovery, entryOf, findStartingPoint, ownEntry, type PeerState } from '@balsa/raft/internal'
 import { drawId, formatId, type Logger, type ServerConfig } from '@balsa/server'
-import { httpGet } from '../http-get.js'
 
 export interface StartingPointOptions extends Partial<Probes> {
   readonly logger: Pick<Logger, 'info' | 'warn'>

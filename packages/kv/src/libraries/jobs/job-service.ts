@@ -1,6 +1,6 @@
 /**
  * Queues and schedules, as a client library over transactions, leases and watches. Start with layout.ts.
- * Its tests need a whole store and a calendar, so they are in packages/balsa/src/jobs. The simulator's are in sim/clients/job-workload.ts.
+ * Its tests need a whole store and a calendar, so they are in packages/node/src/jobs. The simulator's are in sim/clients/job-workload.ts.
  */
 import { BalsaError } from '@balsa/raft'
 import { checkCall } from '../../api/calls/call-options.js'

@@ -1,0 +1,123 @@
+// oxlint-disable typescript/no-misused-promises -- express-session passes a callback, and the promise then never rejects.
+import type { IncomingMessage } from 'node:http'
+import type { KeyValue, Namespace } from '@balsa/kv'
+import { checkOptions } from '@balsa/raft'
+import { type SessionData, Store } from 'express-session'
+import { type Callback, settle } from './adapter-store.js'
+import { deleteRange } from './delete-range.js'
+import { holdResponse, holdResponses } from './held-responses.js'
+import { takeEndCall, watchEnd } from './session-caller.js'
+import { expiryOf } from './session-json.js'
+import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
+
+export type { SessionStoreOptions } from './sessions.js'
+
+/** Options of {@link ExpressSessionStore}. */
+export interface ExpressSessionStoreOptions extends SessionStoreOptions {
+  /** Whether a request that does not change its session leaves its expiry alone, as in connect-redis. Default false. */
+  readonly disableTouch?: boolean | undefined
+}
+
+const FORMAT = { adapter: 'ExpressSessionStore', checksStoredExpiry: false, stringify: JSON.stringify }
+const ALL = { prefix: '' }
+
+const requestOf = (session: SessionData): IncomingMessage | undefined => (session as { req?: IncomingMessage } | undefined)?.req
+
+/**
+ * A store for express-session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
+ */
+export class ExpressSessionStore extends Store {
+  readonly #sessions: Sessions
+  readonly #disablesTouch: boolean
+
+  constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
+    super()
+    checkOptions('ExpressSessionStore', options, { ...SESSION_OPTIONS, disableTouch: 'boolean' })
+    this.#sessions = new Sessions(FORMAT, store, options)
+    this.#disablesTouch = options.disableTouch ?? false
+  }
+
+  /** Reads a session, or null if it does not exist. */
+  get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null | undefined> {
+    return settle(this.#sessions.get<SessionData>(id), callback)
+  }
+
+  /** Called by express-session with the result of `get`. */
+  override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
+    watchEnd(request)
+    const session = super.createSession(request, stored)
+    this.#sessions.link(session, stored, session.cookie.expires)
+    return session
+  }
+
+  /** Stores a session until its cookie expires. The library's own save of an unchanged session only renews it. */
+  set(id: string, session: SessionData, callback?: Callback): Promise<void> {
+    const isOfLibrary = takeEndCall(requestOf(session))
+    const write = this.#sessions.save(id, session, () => isOfLibrary).then(() => undefined)
+    holdResponse(requestOf(session), write)
+    return this.#sessions.settleWrite(write, callback)
+  }
+
+  /** Renews a session's expiry, if that is due. It never revives a destroyed session. */
+  override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
+    takeEndCall(requestOf(session))
+    const write = this.#touch(id, session)
+    holdResponse(requestOf(session), write)
+    return this.#sessions.settleWrite(write, callback)
+  }
+
+  /** Deletes a session. */
+  destroy(id: string, callback?: Callback): Promise<void> {
+    const write = this.#sessions.destroy(id)
+    holdResponses(({ req }) => (req as { sessionID?: string }).sessionID === id, write)
+    return this.#sessions.settleWrite(write, callback)
+  }
+
+  /** Called by `request.session.regenerate`. Without a callback, the request has its new session at once. */
+  override regenerate(request: Parameters<Store['regenerate']>[0], callback?: Parameters<Store['regenerate']>[1]): void {
+    if (typeof callback === 'function') return super.regenerate(request, callback)
+    void this.destroy(request.sessionID)
+    request.sessionStore.generate(request)
+  }
+
+  /** Reads all sessions, each with its `id`. */
+  override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[] | undefined> {
+    const listing = this.#list({ keysOnly: false }, (entry) =>
+      Object.assign(this.#sessions.parse<SessionData>(entry), { id: entry.keyText() }),
+    )
+    return settle(listing, callback)
+  }
+
+  /** Lists the ids of all sessions. */
+  ids(callback?: Callback<string[]>): Promise<string[] | undefined> {
+    const listing = this.#list({ keysOnly: true }, (entry) => entry.keyText())
+    return settle(listing, callback)
+  }
+
+  /** Counts the sessions. */
+  override length(callback?: Callback<number>): Promise<number | undefined> {
+    const counting = this.#sessions.calls.run(async (keys) => (await keys.range(ALL, { countOnly: true })).count)
+    return settle(counting, callback)
+  }
+
+  /** Deletes all sessions. */
+  override clear(callback?: Callback): Promise<void> {
+    const write = this.#sessions.calls.alone((keys) => deleteRange(keys, '', null))
+    holdResponses(({ req }) => (req as { sessionStore?: Store }).sessionStore === this, write)
+    return this.#sessions.settleWrite(write, callback)
+  }
+
+  async #touch(id: string, session: SessionData): Promise<void> {
+    const hasExpired = (expiryOf(session) ?? Infinity) <= Date.now()
+    if (hasExpired || !this.#disablesTouch) await this.#sessions.touch(id, session)
+  }
+
+  #list<Item>(options: { readonly keysOnly: boolean }, itemOf: (entry: KeyValue) => Item): Promise<Item[]> {
+    return this.#sessions.calls.run(async (keys) => {
+      const items = []
+      for await (const entry of keys.entries(ALL, options)) items.push(itemOf(entry))
+      return items
+    })
+  }
+}

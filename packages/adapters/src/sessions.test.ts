@@ -1,0 +1,534 @@
+/** What a request costs and how long its session lasts, through the real libraries. */
+import { once } from 'node:events'
+import { createServer, get as httpGet, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import { runInThisContext } from 'node:vm'
+import cookie from '@fastify/cookie'
+import fastifySession from '@fastify/session'
+import express from 'express'
+import expressSession from 'express-session'
+import fastify from 'fastify'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { ExpressSessionStore, type ExpressSessionStoreOptions } from './express-session.js'
+import { FastifySessionStore } from './fastify-session.js'
+import { listen, openStore } from './adapters.test-support.js'
+
+const secret = 's'.repeat(32)
+const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000]
+
+interface TestSession {
+  user?: string
+  readonly cookie: { maxAge: number }
+  save(done: () => void): unknown
+  destroy(done: () => void): unknown
+  regenerate(done: () => void): unknown
+}
+
+type Action = (session: TestSession, request: { session: TestSession }) => unknown
+
+interface Setup {
+  readonly library: 'Express' | 'Express with resave' | 'Fastify'
+  readonly cookie?: { maxAge?: number; expires?: Date }
+  readonly options?: ExpressSessionStoreOptions
+  readonly rolling?: boolean
+  /** Whether the application's store awaits something before it passes a save on. */
+  readonly delaysSaves?: boolean
+  /** Puts the application's own store in front of the Express adapter, and forwards these methods. */
+  readonly forwards?: readonly string[]
+}
+
+function forwarding(adapter: ExpressSessionStore, names: readonly string[]): expressSession.Store {
+  const methods = names.map((name) => [name, Reflect.get(adapter, name).bind(adapter)])
+  return Object.assign(Reflect.construct(expressSession.Store, []), Object.fromEntries(methods))
+}
+
+function delaySaves(adapter: object): void {
+  for (const name of ['set', 'compareAndSet'].filter((method) => method in adapter)) {
+    const save = Reflect.get(adapter, name).bind(adapter)
+    Reflect.set(adapter, name, (...given: unknown[]) => nextIteration().then(() => save(...given)))
+  }
+}
+
+const call = (session: TestSession, method: 'save' | 'destroy' | 'regenerate'): Promise<void> =>
+  new Promise((done) => void session[method](done))
+
+/** One user's browser, and a site on a clock that moves only with `pass`. */
+async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options, rolling = true, delaysSaves = false, forwards }: Setup) {
+  const store = await openStore()
+  const [startMs, realNow] = [Date.now(), performance.now()]
+  let [passedMs, sentCookie] = [0, '']
+  const spies = [
+    vi.spyOn(Date, 'now').mockImplementation(() => startMs + passedMs),
+    vi.spyOn(performance, 'now').mockImplementation(() => Math.ceil(realNow) + passedMs),
+  ]
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const actions: Action[] = []
+  const handle = async (given: object): Promise<string> => {
+    const request = given as { session: TestSession }
+    const user = request.session.user ?? 'nobody'
+    await actions.shift()?.(request.session, request)
+    return user
+  }
+  const common = { secret, rolling, saveUninitialized: false, cookie: { ...settings, secure: false } }
+  const adapter = library === 'Fastify' ? new FastifySessionStore(store, options) : new ExpressSessionStore(store, options)
+  if (delaysSaves) delaySaves(adapter)
+  let server: Server
+  if (adapter instanceof FastifySessionStore) {
+    const app = fastify().register(cookie)
+    await app.register(fastifySession, { ...common, store: adapter })
+    await app.get('/', handle).ready()
+    server = app.server
+  } else {
+    const wrapped = forwards === undefined ? adapter : forwarding(adapter, forwards)
+    const sessions = expressSession({ ...common, resave: library !== 'Express', store: wrapped })
+    server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.end(user))))
+  }
+  const url = await listen(server)
+  /** Returns the user that the request found. */
+  const visit = async (action: Action = () => undefined): Promise<string> => {
+    actions.push(action)
+    const [response] = (await once(httpGet(url, { headers: { cookie: sentCookie } }), 'response')) as [IncomingMessage]
+    // A cleared cookie stays, as it would in another tab.
+    sentCookie = /^[^=]+=[^;]+/.exec(response.headers['set-cookie']?.[0] ?? '')?.[0] ?? sentCookie
+    return text(response)
+  }
+  const lastIndex = async (): Promise<number> => Number(/^balsa_log_last_index\S* (\d+)/m.exec(await store.metrics())?.[1])
+  return {
+    store,
+    visit,
+    /** Makes a request whose response never ends, and whose connection is cut after `work`. Returns the user that it found. */
+    async abandon(isStream: boolean, work: () => Promise<unknown>): Promise<string> {
+      const sent = httpGet(url, { headers: { cookie: sentCookie } }).on('error', () => undefined)
+      const [session, response] = await new Promise<[TestSession, ServerResponse]>((resolve) => {
+        server.prependOnceListener('request', (_, raw) => actions.push((found) => new Promise(() => resolve([found, raw]))))
+      })
+      if (isStream) response.writeHead(200).write(': hi\n\n')
+      await work()
+      sent.destroy()
+      await once(response, 'close')
+      return session.user ?? 'nobody'
+    },
+    logIn: (user = 'ann') => visit((session) => (session.user = user)),
+    async pass(ms: number): Promise<void> {
+      passedMs += ms
+      await store.advance(ms)
+    },
+    /** Like `pass`, and runs the adapter's timers. */
+    async wait(ms: number): Promise<void> {
+      for (let waitedMs = 0; waitedMs < ms; waitedMs += 1000) {
+        vi.advanceTimersByTime(1000)
+        for (let round = 0; round < 3; round++) await Promise.all([store.advance(), nextIteration()])
+        await this.pass(1000)
+      }
+    },
+    async entriesOf(work: () => Promise<unknown>): Promise<number> {
+      // After a pause, the first read of an expiring key may log the time.
+      await store.range({ prefix: 'sessions/' })
+      const before = await lastIndex()
+      await work()
+      return (await lastIndex()) - before
+    },
+    async leftMs(): Promise<number> {
+      const [entry] = (await store.range({ prefix: 'sessions/' })).entries
+      return (entry && (await store.getWithTtl(entry.key))?.remainingMs) ?? 0
+    },
+  }
+}
+
+describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (library) => {
+  it.each([
+    { cookie: { maxAge: HOUR_MS }, lifetimeMs: HOUR_MS, slackMs: 36_000 },
+    { cookie: { maxAge: 30 * DAY_MS }, lifetimeMs: 30 * DAY_MS, slackMs: MINUTE_MS },
+    { cookie: {}, lifetimeMs: DAY_MS, slackMs: MINUTE_MS },
+  ])('writes an unchanged session only when its slack is used up, with $cookie', async ({ lifetimeMs, slackMs, ...setup }) => {
+    const site = await siteOf({ library, ...setup })
+    await site.logIn()
+    const entries = []
+    for (let request = 0; request < 10; request++) {
+      await site.pass(slackMs / 6)
+      entries.push(await site.entriesOf(async () => expect(await site.visit()).toBe('ann')))
+      expect(await site.leftMs()).toBeGreaterThanOrEqual(lifetimeMs)
+      expect(await site.leftMs()).toBeLessThanOrEqual(lifetimeMs + slackMs)
+    }
+    expect(entries).toEqual([0, 0, 0, 0, 1, 0, 0, 0, 0, 1])
+  })
+
+  it('reads an unchanged session once, and asks only its own member for the time left', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    const [get, leaseInfo] = [vi.spyOn(site.store, 'get'), vi.spyOn(site.store, 'leaseInfo')]
+    await site.visit()
+    // Fastify's save must also notice a logout since the read.
+    const consistencies = library === 'Fastify' ? [undefined, 'stale'] : [undefined]
+    expect(get.mock.calls.map(([, options]) => options?.consistency)).toEqual(consistencies)
+    expect(leaseInfo.mock.calls.map(([, options]) => options)).toEqual([{ consistency: 'stale' }])
+  })
+
+  it('keeps a session for its whole lifetime after a request that wrote nothing', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    await site.pass(25_000)
+    expect(await site.entriesOf(site.visit)).toBe(0)
+    await site.pass(HOUR_MS - 1)
+    expect(await site.visit()).toBe('ann')
+    await site.pass(1.01 * HOUR_MS)
+    expect(await site.visit()).toBe('nobody')
+  })
+
+  it('writes each change once, also one that is taken back after a save', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    expect(await site.entriesOf(() => site.visit((session) => call(Object.assign(session, { user: 'bob' }), 'save')))).toBe(1)
+    const takeBack: Action = (session) => call(Object.assign(session, { user: 'cy' }), 'save').then(() => (session.user = 'bob'))
+    expect([await site.entriesOf(() => site.visit(takeBack)), await site.visit()]).toEqual([2, 'bob'])
+  })
+
+  it('writes each save of the application, also of an object that has outlived its request', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    const kept: TestSession[] = []
+    await site.visit((session) => kept.push(session))
+    for (let round = 0; round < 2; round++) {
+      await site.logIn('bob')
+      for (const session of kept) await call(session, 'save')
+      expect(await site.visit()).toBe('ann')
+    }
+    await site.visit((session) => site.logIn('bob').then(() => call(session, 'save')))
+    expect(await site.visit()).toBe('ann')
+  })
+
+  it.each([20_000, 58_000])('only Fastify keeps an unchanged session that expires in a request that began after %i ms', async (idleMs) => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(idleMs)
+    await site.visit(() => site.wait(50_000))
+    expect(await site.visit()).toBe(library === 'Fastify' ? 'ann' : 'nobody')
+    await site.wait(MINUTE_MS + 1000)
+    expect(await site.visit()).toBe('nobody')
+  })
+
+  it('keeps a session that such a request changes', async () => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(58_000)
+    await site.visit((session) => site.wait(5000).then(() => (session.user = 'bob')))
+    expect(await site.visit()).toBe('bob')
+  })
+
+  it.each([true, false])('ends a session on time although requests keep coming that are cut, after the headers: %s', async (isStream) => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    const users = []
+    for (let request = 0; request < 4; request++) users.push(await site.abandon(isStream, () => site.wait(25_000)))
+    expect(users).toEqual(['ann', 'ann', 'ann', 'nobody'])
+  })
+
+  it.each([0, 8000])('undoes no logout that comes %i ms into such a request', async (afterMs) => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(50_000)
+    await site.visit(async () => {
+      await site.wait(afterMs)
+      await site.visit((session) => call(session, 'destroy'))
+      await site.wait(20_000)
+    })
+    expect([await site.leftMs(), await site.visit()]).toEqual([0, 'nobody'])
+  })
+
+  it('writes once for a quick request to a session that has nearly expired', async () => {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(58_000)
+    await site.visit()
+    await site.wait(55_000)
+    expect((await site.store.range({ prefix: 'sessions/' })).entries[0]?.version).toBe(2)
+  })
+
+  it.each([MINUTE_MS, 5 * HOUR_MS])('follows a maxAge that a request sets to %i', async (maxAge) => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    await site.visit((session) => (session.cookie.maxAge = maxAge))
+    expect((await site.leftMs()) / maxAge).toBeCloseTo(1.005, 2)
+  })
+
+  it('with exactExpiry, renews in every request', async () => {
+    const site = await siteOf({ library, options: { exactExpiry: true } })
+    await site.logIn()
+    for (let request = 0; request < 3; request++) {
+      await site.pass(1000)
+      expect([await site.entriesOf(site.visit), await site.leftMs()]).toEqual([1, HOUR_MS])
+    }
+  })
+
+  it.each([{}, { exactExpiry: true }])('lets no renewal undo a save, a shorter lifetime or a logout, with %o', async (options) => {
+    const site = await siteOf({ library, options })
+    const during = async (action: Action): Promise<unknown> => site.pass(50_000).then(() => site.visit(() => site.visit(action)))
+    await site.logIn()
+    await during((session) => (session.user = 'bob'))
+    expect(await site.visit()).toBe('bob')
+    await during((session) => Object.assign(session, { user: 'cy' }, { cookie: Object.assign(session.cookie, { maxAge: MINUTE_MS }) }))
+    expect(await site.leftMs()).toBeLessThanOrEqual(1.01 * MINUTE_MS)
+    await during((session) => call(session, 'destroy'))
+    expect([await site.leftMs(), await site.visit()]).toEqual([0, 'nobody'])
+  })
+
+  it.each([{ maxAge: HOUR_MS }, {}])('with fixedLifetime, only a regeneration starts the lifetime again, with %o', async (settings) => {
+    const site = await siteOf({ library, cookie: settings, options: { fixedLifetime: true, ttlMs: HOUR_MS } })
+    await site.logIn()
+    await site.pass(20 * MINUTE_MS)
+    expect([await site.entriesOf(site.visit), await site.logIn('bob'), await site.visit()]).toEqual([0, 'ann', 'bob'])
+    expect(await site.leftMs()).toBe(40 * MINUTE_MS)
+    await site.visit((session, request) => call(session, 'regenerate').then(() => (request.session.user = 'cy')))
+    expect(await site.leftMs()).toBe(HOUR_MS)
+    await site.pass(HOUR_MS - 1000)
+    expect(await site.visit((session) => site.pass(2000).then(() => (session.user = 'dan')))).toBe('cy')
+    expect([await site.leftMs(), await site.visit()]).toEqual([0, 'nobody'])
+  })
+})
+
+it('with disableTouch, a change renews the session, as in connect-redis', async () => {
+  const site = await siteOf({ library: 'Express', options: { disableTouch: true, exactExpiry: true } })
+  await site.logIn()
+  await site.pass(20 * MINUTE_MS)
+  await site.visit()
+  expect(await site.leftMs()).toBe(40 * MINUTE_MS)
+  await site.logIn('bob')
+  expect(await site.leftMs()).toBe(HOUR_MS)
+})
+
+it('never moves the date of a Fastify cookie that has no maxAge', async () => {
+  const expires = new Date(Date.now() + HOUR_MS)
+  const site = await siteOf({ library: 'Fastify', cookie: { expires } })
+  await site.logIn()
+  await site.pass(20 * MINUTE_MS)
+  expect([await site.entriesOf(site.visit), await site.logIn('bob')]).toEqual([0, 'ann'])
+  const [entry] = (await site.store.range({ prefix: 'sessions/' })).entries
+  expect(entry?.json()).toMatchObject({ user: 'bob', cookie: { expires: expires.toJSON() } })
+  expect([entry?.text().includes('balsa'), await site.leftMs()]).toEqual([false, expires.getTime() - Date.now()])
+})
+
+it('writes a plain object that the application stores, even if it is what was read', async () => {
+  const sessions = new FastifySessionStore(await openStore())
+  await sessions.set('id', { cookie: {} })
+  const read = (await sessions.get('id')) ?? {}
+  await Promise.all([sessions.destroy('id'), sessions.set('id', read)])
+  expect(await sessions.get('id')).toEqual({ cookie: {} })
+})
+
+it.each([false, true])('fails the save of an unchanged Fastify session only if the logout came first: %s', async (isLogoutFirst) => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  await site.pass(MINUTE_MS)
+  const logOut: Action = (session) => call(session, 'destroy')
+  let outcome: unknown
+  await site.visit(async (session) => {
+    if (isLogoutFirst) await site.visit(logOut)
+    ;[outcome] = await Promise.all([call(session, 'save'), isLogoutFirst || logOut(session, { session })])
+  })
+  expect([(outcome as { code: string } | undefined)?.code, await site.leftMs()]).toEqual([isLogoutFirst ? 'ENOENT' : undefined, 0])
+})
+
+it('does not write an unchanged session in the form of @fastify/session 6', async () => {
+  const store = await openStore()
+  const sessions = new FastifySessionStore(store)
+  const dated = (read: object | null | undefined, ms: number) => {
+    const expires = new Date(Date.now() + ms)
+    return { ...read, expires, cookie: { maxAge: DAY_MS, expires }, encryptedSessionId: 'signed', touch: () => undefined }
+  }
+  await sessions.set('id', dated(null, DAY_MS))
+  const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
+  const filename = '/app/node_modules/@fastify/session/lib/fastifySession.js'
+  await runInThisContext('(store, session) => store.set("id", session)', { filename })(sessions, dated(read, DAY_MS + 1000))
+  expect((await store.get('sessions/id'))?.version).toBe(1)
+})
+
+it.each(['destroy', 'regenerate'] as const)('fails the save of a Fastify session that needs no renewal, after a %s', async (method) => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  let outcome: unknown
+  await site.visit(async (session) => {
+    await site.visit((other) => call(other, method))
+    outcome = await call(session, 'save')
+  })
+  expect(outcome).toMatchObject({ code: 'ENOENT' })
+})
+
+it.each([{}, { exactExpiry: true }])("with resave, moves the cookie's stored date, so that a copy can be stored: %o", async (options) => {
+  const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: 3000 }, options })
+  const leftMs: number[] = []
+  await site.logIn()
+  for (let request = 0; request < 5; request++) {
+    await site.pass(1000)
+    await site.visit((session) => leftMs.push(session.cookie.maxAge))
+  }
+  const sessions = new ExpressSessionStore(site.store)
+  for (const { id, ...copy } of (await sessions.all()) ?? []) await sessions.set(id, copy)
+  expect([leftMs, await site.visit()]).toEqual([Array(5).fill(2000), 'ann'])
+})
+
+it.each<Setup>([
+  { library: 'Fastify', rolling: false },
+  { library: 'Fastify', options: { fixedLifetime: true } },
+  { library: 'Express', options: { fixedLifetime: true } },
+  { library: 'Express', options: { disableTouch: true } },
+])('a slow request does not prolong a session that it would not renew: %o', async (setup) => {
+  const site = await siteOf({ ...setup, cookie: { maxAge: MINUTE_MS } })
+  await site.logIn()
+  await site.pass(55_000)
+  expect([await site.visit(() => site.wait(7000)), await site.visit()]).toEqual(['ann', 'nobody'])
+})
+
+describe.each(['Express', 'Express with resave'] as const)('%s, when a session has expired during a request', (library) => {
+  type Site = Awaited<ReturnType<typeof siteOf>>
+
+  /** Returns the user of the next page. */
+  async function userAfter(act: (site: Site, request: express.Request) => unknown): Promise<string> {
+    const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+    await site.logIn()
+    await site.pass(58_000)
+    await site.visit((_, request) => site.wait(5000).then(() => act(site, request as unknown as express.Request)))
+    return site.visit()
+  }
+
+  it('keeps it if the application touches and saves it', async () => {
+    expect(await userAfter((_, { session }) => new Promise((done) => [session.touch(), session.save(done)]))).toBe('ann')
+  })
+
+  it.each<[string, Parameters<typeof userAfter>[0]]>([
+    ["the store's destroy", (site, { sessionID }) => new ExpressSessionStore(site.store).destroy(sessionID)],
+    ['clear', (site) => new ExpressSessionStore(site.store).clear()],
+    ['a logout', (site) => site.visit((session) => call(session, 'destroy'))],
+  ])('does not undo %s that follows the expiry', async (_, act) => {
+    expect(await userAfter(act)).toBe('nobody')
+  })
+})
+
+it.each([
+  { changeMs: -1, outcome: 'nobody' },
+  { changeMs: 1, outcome: 'nobody' },
+  { changeMs: 5000, outcome: 'ann' },
+])('with resave, a lifetime that is off by $changeMs ms counts as a change only if that is no drift', async ({ changeMs, outcome }) => {
+  const site = await siteOf({ library: 'Express with resave' })
+  await site.logIn()
+  await site.visit(async (session) => {
+    await site.visit((other) => call(other, 'destroy'))
+    Object.assign(session.cookie, { originalMaxAge: HOUR_MS + changeMs })
+  })
+  expect(await site.visit()).toBe(outcome)
+})
+
+it("Fastify's store hides an ended session whose key was kept for a slow request", async () => {
+  const site = await siteOf({ library: 'Fastify', rolling: false, cookie: { maxAge: MINUTE_MS } })
+  await site.logIn()
+  const id = (await site.store.namespace('sessions/').range({ prefix: '' })).entries[0]?.keyText() ?? ''
+  await site.pass(55_000)
+  await site.visit(() => site.wait(7000))
+  expect(await site.leftMs()).toBeGreaterThan(0)
+  expect(await new FastifySessionStore(site.store).get(id)).toBeNull()
+})
+
+it('adds no further slack to a copy of a Fastify session', async () => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  const [sessions, leftMs] = [new FastifySessionStore(site.store), await site.leftMs()]
+  const id = (await site.store.namespace('sessions/').range({ prefix: '' })).entries[0]?.keyText() ?? ''
+  for (let copy = 0; copy < 3; copy++) await sessions.set(id, { ...(await sessions.get(id)) })
+  expect(await site.leftMs()).toBe(leftMs)
+})
+
+it('undoes no logout if the Fastify plugin is in an unknown file, and writes a save after the response', async () => {
+  const sessions = new FastifySessionStore(await openStore())
+  await sessions.set('id', { cookie: {} })
+  const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
+  const session: { cookie?: object; save(): Promise<void> } = { ...read, save: (): Promise<void> => sessions.set('id', session) }
+  const server = createServer((raw, response) => {
+    Object.assign(session, { [Symbol('request')]: { raw } })
+    void session.save().then(() => response.end())
+  })
+  await sessions.destroy('id')
+  await fetch(await listen(server))
+  expect(await sessions.get('id')).toBeNull()
+  await session.save()
+  expect(await sessions.get('id')).toEqual({ cookie: {} })
+})
+
+it('requests share one timer delay, because Node.js keeps a list for each delay until it has passed', async () => {
+  const site = await siteOf({ library: 'Fastify', cookie: { maxAge: 5 * MINUTE_MS } })
+  await site.logIn()
+  // Not a spy: `restoreAllMocks` in a later file would put the fake timer back.
+  const fake = setTimeout
+  const timers = vi.fn(fake)
+  Object.assign(globalThis, { setTimeout: timers })
+  onTestFinished(() => void Object.assign(globalThis, { setTimeout: fake }))
+  for (let request = 0; request < 5; request++) await site.pass(7).then(() => site.visit())
+  const delays = timers.mock.calls.map(([, ms = 0]) => ms).filter((ms) => ms >= MINUTE_MS)
+  expect(delays).toEqual(Array(5).fill(MINUTE_MS))
+})
+
+it('Fastify keeps a session that would end minutes into its request', async () => {
+  const site = await siteOf({ library: 'Fastify', cookie: { maxAge: 5 * MINUTE_MS } })
+  await site.logIn()
+  await site.pass(2.5 * MINUTE_MS)
+  expect([await site.visit(() => site.wait(3 * MINUTE_MS)), await site.visit()]).toEqual(['ann', 'ann'])
+})
+
+describe.each(['Express with resave', 'Fastify'] as const)('%s, through a store that awaits before it saves', (library) => {
+  it('neither writes an unchanged session, nor undoes a change or a logout', async () => {
+    const site = await siteOf({ library, delaysSaves: true })
+    await site.logIn()
+    expect(await site.entriesOf(() => site.visit())).toBe(0)
+    await site.visit(() => site.logIn('bob'))
+    expect(await site.visit()).toBe('bob')
+    await site.visit(() => site.visit((session) => call(session, 'destroy')))
+    expect(await site.visit()).toBe('nobody')
+  })
+})
+
+it("writes an Express application's own save through a store that awaits", async () => {
+  const site = await siteOf({ library: 'Express with resave', delaysSaves: true })
+  await site.logIn()
+  await site.visit((session) => site.logIn('bob').then(() => call(session, 'save')))
+  expect(await site.visit()).toBe('ann')
+})
+
+it.each([
+  { library: 'Express', forwards: ['touch'] },
+  { library: 'Express with resave', forwards: ['touch', 'createSession'] },
+] as const)('$library undoes no logout through a wrapper that forwards $forwards', async ({ library, forwards }) => {
+  const site = await siteOf({ library, forwards: ['get', 'set', 'destroy', ...forwards] })
+  await site.logIn()
+  expect([await site.visit(() => site.visit((session) => call(session, 'destroy'))), await site.visit()]).toEqual(['ann', 'nobody'])
+})
+
+it('keeps a session through a slow request, if a wrapper has only the required methods and relies on resave', async () => {
+  const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: MINUTE_MS }, forwards: ['get', 'set', 'destroy'] })
+  await site.logIn()
+  await site.pass(58_000)
+  expect([await site.visit(() => site.wait(5000)), await site.visit()]).toEqual(['ann', 'ann'])
+})
+
+it("writes a session that a Fastify application passes to the store's set", async () => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  await site.visit(async (session, request) => {
+    await site.logIn('bob')
+    await Reflect.get(request, 'sessionStore').set(Reflect.get(session, 'sessionId'), session)
+  })
+  expect(await site.visit()).toBe('ann')
+})
+
+it('writes no unchanged session in fastify.inject through a store that awaits', async () => {
+  const store = await openStore()
+  const adapter = new FastifySessionStore(store)
+  delaySaves(adapter)
+  const app = fastify().register(cookie)
+  await app.register(fastifySession, { secret, store: adapter, cookie: { secure: false, maxAge: DAY_MS } })
+  app.get('/', () => 'page')
+  const { cookies } = await app.inject('/')
+  const before = await store.range({ prefix: 'sessions/' })
+  await app.inject({ url: '/', cookies: Object.fromEntries(cookies.map(({ name, value }) => [name, value])) })
+  expect(await store.range({ prefix: 'sessions/' })).toMatchObject({ count: 1, revision: before.revision })
+})

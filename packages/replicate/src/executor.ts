@@ -1,0 +1,356 @@
+/**
+ * Runs commands and replicates their changes. It runs a batch of calls on a draft of the applied state, rolls the draft back, and proposes
+ * the changes and results. One batch is in flight at a time; calls that arrive meanwhile form the next batch and share its fsync.
+ *
+ * Safety does not depend on which member runs a batch, or on how stale its state is. The entry names the state version that it was computed
+ * on, and has no effect at any other version. Errors and read-only results go through the log too, so they are linearizable.
+ *
+ * Normally the leader runs everything. A member can also *reserve* the next state version with a `reserve` entry. The other members then
+ * run no batch until that member's batch is applied or the reserved time is over. A member reserves a version for:
+ *
+ * - A slow batch that another batch has outdated. A command that blocks for an election timeout deposes the leader that runs it, and the
+ *   next leader's batches outdate its batch. Without a reservation, this would repeat with every leader.
+ * - A migration, because the leader may lack it.
+ * - A call that the leader's program may not run (routing.ts).
+ */
+import { decodeValue } from '@balsa/node/internal'
+import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@balsa/raft'
+import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
+import { type CallEntry, writeRecord } from './entries.js'
+import { type MemberContext, unknownOutcome } from './member-context.js'
+import { lackingMessage, type Migrator, type Step } from './migrator.js'
+import type { CommandResult } from './results.js'
+import { applyChanges, NO_CHANGES } from './state/changes.js'
+import type { Draft } from './state/draft.js'
+import type { Precaution } from './suspects.js'
+
+/**
+ * Why a member did not run a call:
+ * - `unfit`: its program is incompatible with the state or with the caller's program.
+ * - `interrupted`: the command exceeded its time limit there.
+ * - `withheld`: the caller asked only for a stored result (`lookup` in suspects.ts), and there is none.
+ */
+export type Verdict = 'unfit' | 'interrupted' | 'withheld'
+
+export interface Request {
+  readonly call: SessionCommand
+  /** The encoding of `call`. */
+  readonly bytes: Uint8Array
+  /** The member on which the call was made. */
+  readonly origin: MemberId
+  readonly precaution?: Precaution | undefined
+  /** Why the call was not run. Set before `done` is called with a refusal. */
+  verdict?: Verdict
+  /** Whether the call must run on this member, even if it is not the leader. */
+  isPinned?: boolean
+  /** True for a call from a member of release 0.3.0. That release does not retry in order, so its calls skip the order check. */
+  readonly isUnordered?: boolean
+  /** Whether the call was in a batch that may have been applied. */
+  wasProposed?: boolean
+  /** Whether the caller has stopped waiting. */
+  isAbandoned?: boolean
+  /** The result of the call's last failed run on this member. */
+  failure?: CommandResult
+  /** Called with null once this member has applied the call's outcome, or with an error. */
+  done(error: BalsaError | null): void
+}
+
+const MAX_BATCH_MS = 10
+const MIN_RESERVATION_MS = 1000
+/** A member that reruns an outdated batch holds off the others for MIN_RESERVATION_MS plus this multiple of the time it wasted. */
+const RESERVATION_FACTOR = 3
+const SLOW_MS = 50
+const POLL_MS = 5
+const LEADER_FIRST_MS = 500
+/** The time limit for a call that may have hung or crashed another member (suspects.ts). */
+const SUSPECT_LIMIT_MS = 1000
+const MAX_INTERRUPTED = 1024
+
+const keyOf = ({ session, sequence }: SessionCommand): string => `${session}/${sequence}`
+
+export class Executor {
+  readonly #context: MemberContext
+  readonly #migrator: Migrator
+  readonly #writer = new ByteWriter()
+  #queue: Request[] = []
+  /** The calls that this member has interrupted. It refuses their retries, so that they cannot block it again. */
+  readonly #interrupted = new Set<string>()
+  #current: Request | undefined
+  /** The calls that ran in this event-loop iteration. They are the suspects if an unhandled rejection now ends the process. */
+  #recent: readonly Request[] = []
+  #isRunning = false
+  #mayMigrate = false
+  #leaderFirstUntilMs: number | undefined
+  #lostMs = 0
+  #caughtUpTerm = 0
+  /** The state version of the last `reserve` entry seen, and the local time until which that entry holds back this member's batches. */
+  #reservation = { version: 0, untilMs: 0 }
+
+  constructor(context: MemberContext, migrator: Migrator) {
+    this.#context = context
+    this.#migrator = migrator
+  }
+
+  /** Returns the calls that may be causing the process to exit now with `exitCode`. */
+  callsToBlame(exitCode: number): readonly Request[] {
+    return this.#current !== undefined ? [this.#current] : exitCode === 0 ? [] : this.#recent
+  }
+
+  submit(requests: readonly Request[]): void {
+    // Drop abandoned calls, or the queue would grow while a batch is stuck and callers keep timing out and retrying.
+    if (this.#queue[0]?.isAbandoned === true) this.#dropAbandoned()
+    for (const request of requests) this.#queue.push(request)
+    if (!this.#isRunning) void this.#run()
+  }
+
+  /** Runs the pending migrations, if the cluster replicates changes. Call it once the member has caught up. */
+  migrate(): void {
+    this.#mayMigrate = true
+    if (this.#isMigrationDue) this.submit([])
+  }
+
+  get #isMigrationDue(): boolean {
+    return this.#mayMigrate && this.#context.machine().data.mode === 'changes' && this.#migrator.hasStep
+  }
+
+  #dropAbandoned(): void {
+    this.#queue = this.#queue.filter(({ isAbandoned }) => isAbandoned !== true)
+  }
+
+  async #run(): Promise<void> {
+    const context = this.#context
+    this.#isRunning = true
+    while (!context.isClosed && (this.#queue.length > 0 || this.#isMigrationDue)) {
+      try {
+        await this.#step()
+      } catch (error) {
+        for (const request of this.#queue.splice(0)) refuse(request, error)
+        await context.sleep(POLL_MS)
+      }
+      // Yield once, so that callers that have just received their results can join the next batch.
+      if (this.#queue.length > 0) await new Promise<void>((resolve) => context.ports.clock.defer(resolve))
+    }
+    this.#isRunning = false
+  }
+
+  async #step(): Promise<void> {
+    const context = this.#context
+    const { replica } = context
+    if (context.isHeldBack) return this.#proposeCalls()
+    if (this.#leavesStepToLeader()) return context.sleep(POLL_MS)
+    // A leader that only writes a schema needs no reservation, which a full disk would refuse.
+    const reservesStep = this.#isMigrationDue && (!context.isLeader || this.#migrator.pending.length > 0)
+    const needsReservation = reservesStep || this.#queue.some(({ isPinned }) => isPinned === true)
+    if (!needsReservation && !context.isLeader) throw new BalsaError('NO_LEADER', 'the leader changed before the command ran')
+    if (replica.term !== this.#caughtUpTerm) {
+      // Catch up once per term. On an old state, a batch would have no effect, and this member could miss a `reserve` entry.
+      const { term } = replica
+      await retryCall(context.ports.clock, {}, () => replica.readIndex())
+      this.#caughtUpTerm = term
+      return
+    }
+    if (context.machine().data.mode !== 'changes' || this.#isReserved()) return context.sleep(POLL_MS)
+    this.#refuseUnrunnable()
+    this.#dropAbandoned()
+    this.#refuseEarly()
+    if (this.#queue.length === 0 && !this.#isMigrationDue) return
+    if (needsReservation) {
+      const version = await context.propose(['reserve', Math.ceil(MIN_RESERVATION_MS + RESERVATION_FACTOR * this.#lostMs)])
+      if (version !== context.machine().data.version) return
+    }
+    await this.#runAndAppend()
+  }
+
+  /**
+   * Whether this follower should wait briefly, so that the leader raises the cluster version. All members notice at the same time that a
+   * schema is due. Without the wait, each would append a `reserve` entry in order to write it.
+   */
+  #leavesStepToLeader(): boolean {
+    if (this.#queue.length > 0 || this.#context.isLeader || this.#migrator.hasOwnStep) return false
+    const nowMs = this.#context.ports.clock.now()
+    return nowMs < (this.#leaderFirstUntilMs ??= nowMs + LEADER_FIRST_MS)
+  }
+
+  /** Refuses the queued calls that this member may not run. Call it only when the state is the one that the calls would run on. */
+  #refuseUnrunnable(): void {
+    const { lacking } = this.#migrator
+    if (lacking === undefined && this.#queue.every(({ precaution }) => precaution === undefined)) return
+    const machine = this.#context.machine()
+    for (const request of this.#queue.splice(0)) {
+      const { call, precaution } = request
+      if (lacking !== undefined) decline(request, 'unfit', lackingMessage(lacking))
+      else if (precaution === undefined || !machine.isNew(call)) this.#queue.push(request)
+      else if (precaution === 'lookup') decline(request, 'withheld', 'the call has no result yet')
+      else if (this.#interrupted.has(keyOf(call))) decline(request, 'interrupted', 'the command was interrupted')
+      else this.#queue.push(request)
+    }
+  }
+
+  /** Refuses calls that would overtake an earlier call of their session. The sender then retries those still awaited, in order. */
+  #refuseEarly(): void {
+    const machine = this.#context.machine()
+    const lastQueued = new Map<number, number>()
+    for (const request of this.#queue.splice(0)) {
+      const { call } = request
+      const isNew = machine.isNew(call)
+      if (isNew && request.isUnordered !== true && lastQueued.get(call.session) !== call.sequence - 1 && !machine.isNext(call)) {
+        refuse(request, new BalsaError('NO_LEADER', 'an earlier call of this member has not run yet'))
+        continue
+      }
+      if (isNew) lastQueued.set(call.session, call.sequence)
+      this.#queue.push(request)
+    }
+  }
+
+  #isReserved(): boolean {
+    const { version, reservedMs } = this.#context.machine().data
+    if (reservedMs === 0) return false
+    const nowMs = this.#context.ports.clock.now()
+    if (this.#reservation.version !== version) this.#reservation = { version, untilMs: nowMs + reservedMs }
+    return nowMs < this.#reservation.untilMs
+  }
+
+  #proposeCalls(): void {
+    this.#dropAbandoned()
+    for (const request of this.#queue.splice(0)) proposeCall(this.#context, request)
+  }
+
+  async #runAndAppend(): Promise<void> {
+    const context = this.#context
+    const { clock, random } = context.ports
+    const { version } = context.machine().data
+    const startMs = clock.now()
+    this.#writer.reset()
+    const step = this.#migrator.hasStep ? this.#runStep() : null
+    const requests = step === null ? this.#runCommands(startMs + MAX_BATCH_MS) : []
+    const payload = this.#writer.detach()
+    const runMs = clock.now() - startMs
+    let applied: number | null
+    try {
+      applied = await context.append(
+        'batch',
+        version,
+        newStreamId(random),
+        [payload],
+        requests.map(({ origin }) => origin),
+      )
+    } catch (error) {
+      for (const request of requests) refuse(request, error)
+      return context.sleep(POLL_MS)
+    }
+    if (applied !== null) step?.report()
+    const parts = Math.floor(payload.length / context.partBytes)
+    // Add up the time wasted on slow batches that had no effect. Estimate the append time: a measured one could include a partition.
+    this.#lostMs = applied === null && (runMs >= SLOW_MS || parts > 0) ? this.#lostMs + runMs + parts * SLOW_MS : 0
+    const lost = requests.splice(applied ?? 0)
+    for (const request of requests) request.done(null)
+    for (const request of lost) {
+      request.wasProposed = true
+      request.isPinned ||= this.#lostMs > 0
+    }
+    if (lost.length > 0) this.#queue = [...lost, ...this.#queue]
+  }
+
+  /** Runs a batch of queued requests, writes one record for each, and returns the requests that ran. */
+  #runCommands(untilMs: number): Request[] {
+    const { clock, supervisor } = this.#context.ports
+    this.#dropAbandoned()
+    this.#refuseUnrunnable()
+    this.#refuseEarly()
+    const isLimited = this.#queue[0]?.precaution === 'limit'
+    let count = 0
+    const isFinished = this.#context.machine().withDraft((draft, state) => {
+      const run = (): boolean => {
+        count = this.#writeRecords(draft, state, untilMs)
+        return true
+      }
+      return isLimited && supervisor !== undefined ? supervisor.runLimited(run, SUSPECT_LIMIT_MS) : run()
+    })
+    if (!isFinished) return this.#dropInterrupted()
+    const requests = this.#queue.splice(0, count)
+    if (requests.some(({ origin }) => origin !== this.#context.replica.id)) {
+      this.#recent = [...requests]
+      clock.defer(() => (this.#recent = []))
+    }
+    return requests
+  }
+
+  /** Runs requests from the front of the queue, and returns how many ran. A batch never mixes time-limited and unlimited requests. */
+  #writeRecords(draft: Draft, state: object, untilMs: number): number {
+    const { partBytes, ports } = this.#context
+    const machine = this.#context.machine()
+    const isLimited = this.#queue[0]?.precaution === 'limit'
+    const { foreignFields, guard } = this.#migrator
+    const run = (call: SessionCommand) => guard?.run(machine, call, draft, foreignFields) ?? machine.run(call, draft, foreignFields)
+    const seen = new Set<string>()
+    let count = 0
+    let previous = NO_CHANGES
+    for (const request of this.#queue) {
+      if ((request.precaution === 'limit') !== isLimited) break
+      const { call } = request
+      const key = keyOf(call)
+      applyChanges(state, previous, draft)
+      this.#current = request
+      const { result, changes } = machine.isNew(call) && !seen.has(key) ? run(call) : { result: null, changes: NO_CHANGES }
+      this.#current = undefined
+      writeRecord(this.#writer, { call, result, changes })
+      if (result?.ok === false) request.failure = result
+      seen.add(key)
+      previous = changes
+      count++
+      // A schema ends the batch, so that the position of each call's record stays that of its request.
+      const afterDrops = foreignFields?.schemaAfter(changes, state, draft)
+      const schema = guard?.schemaAfter(changes, state, draft, afterDrops) ?? afterDrops
+      if (schema !== undefined) writeRecord(this.#writer, { schema, changes: NO_CHANGES })
+      // Time-limited commands would share one async context, so each runs alone.
+      if (isLimited || schema !== undefined || 2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break
+    }
+    return count
+  }
+
+  /** Records and logs the interrupted call. The other requests of the batch stay in the queue. */
+  #dropInterrupted(): Request[] {
+    const request = this.#current
+    this.#current = undefined
+    this.#writer.reset()
+    if (request === undefined) return []
+    for (const oldest of this.#interrupted) if (this.#interrupted.size >= MAX_INTERRUPTED) this.#interrupted.delete(oldest)
+    this.#interrupted.add(keyOf(request.call))
+    const [, command] = decodeValue(request.call.command) as CallEntry
+    const fields = { command, afterMs: SUSPECT_LIMIT_MS }
+    this.#context.ports.logger.error(fields, 'interrupted a command that may have hung or ended another member')
+    return []
+  }
+
+  /** Computes the next migration step. If it fails, the member stops, because its commands expect the migrated state. */
+  #runStep(): Step {
+    try {
+      const step = this.#migrator.nextStep()
+      for (const record of step.records) writeRecord(this.#writer, record)
+      return step
+    } catch (error) {
+      this.#mayMigrate = false
+      this.#context.replica[FAIL](error as BalsaError)
+      throw error
+    }
+  }
+}
+
+/** Appends the call itself instead of its changes, so that every member runs it. */
+export function proposeCall({ replica }: MemberContext, request: Request): void {
+  const options = { forward: true, [AWAITED_BY]: [request.origin] }
+  replica.propose(request.bytes, options).then(
+    ({ result }) => request.done(result === null ? new BalsaError('SUPERSEDED', 'the cluster has switched to replicating changes') : null),
+    (error: unknown) => refuse(request, error),
+  )
+}
+
+function decline(request: Request, verdict: Verdict, message: string): void {
+  request.verdict = verdict
+  refuse(request, new BalsaError('NO_LEADER', message))
+}
+
+function refuse(request: Request, error: unknown): void {
+  const isRefusal = error instanceof BalsaError && error.family === 'refused' && request.wasProposed !== true
+  request.done(isRefusal ? error : unknownOutcome(messageOf(error), error))
+}

@@ -1,0 +1,194 @@
+import { types } from 'node:util'
+import { configError, encodeValue, encodeWith, isObject, kindOf, requireStorable } from '@balsa/node/internal'
+import { BalsaError, messageOf, type OptionKinds } from '@balsa/raft'
+import { LATEST_VERSION, RULE_VERSIONS } from '@balsa/raft/internal'
+
+/** Synchronous functions that change the state in place. */
+export type Commands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>
+
+/** The properties of earlier releases, whose types the program no longer has. */
+// oxlint-disable-next-line typescript/no-explicit-any
+type EarlierFields = Record<string, any>
+
+type WithEarlierFields<Value> = Value extends Date | Uint8Array | ReadonlySet<unknown>
+  ? Value
+  : Value extends Map<infer Key, infer Item>
+    ? Map<Key, WithEarlierFields<Item>>
+    : Value extends (infer Item)[]
+      ? Item[] extends Value
+        ? WithEarlierFields<Item>[]
+        : Value
+      : Value extends readonly unknown[] | string | number
+        ? Value
+        : Value extends object
+          ? { [Key in keyof Value]: WithEarlierFields<Value[Key]> } & (string extends keyof Value ? unknown : EarlierFields)
+          : Value
+
+/** `CallableFunction` admits a migration that declares the earlier state's type for its parameter. */
+type Migrate<State> = ((state: WithEarlierFields<Uninferred<State>> & Uninferred<State>) => unknown) | CallableFunction
+/** `NoInfer`, for compilers before TypeScript 5.4 too. */
+type Uninferred<Value> = [Value][Value extends unknown ? 0 : never]
+type GivenMigration<State> = Migrate<State> | { readonly run: Migrate<State>; readonly compatible?: boolean }
+
+export interface Definition<State, Defined> {
+  /** The state of a new cluster: a plain object, array, Map or Set. A field added in a later deploy is copied into the state once. */
+  readonly initial: State
+  /** Synchronous functions that change the state. One member runs a command, and the others get its changes. */
+  readonly commands: Defined
+  /**
+   * Named functions that migrate an existing state in place, in order. Each runs once for the cluster, when the first member that has it
+   * starts. A new cluster starts from `initial` and skips them. Members that lack a migration stop running commands, unless it is given as
+   * `{ run, compatible: true }`.
+   */
+  readonly migrations?: Readonly<Record<string, GivenMigration<State>>> | ReadonlyMap<string, GivenMigration<State>> | undefined
+  /**
+   * Identifies this release of the program: a counter, or a text such as a commit hash. Members with one version run each other's calls.
+   * Without it, they compare the source text of their commands.
+   */
+  readonly version?: number | string | undefined
+  /** Whether a member that lacks a migration of the state fails commands and reads with FEATURE_UNAVAILABLE. Default false. */
+  readonly refuseWhenOutdated?: boolean | undefined
+  /**
+   * The highest cluster version to use. 4 allows a rollback to release 0.4.0, 3 to 0.3.0, and so on. At version 2, every member runs every
+   * command, so commands must be deterministic.
+   */
+  readonly maxClusterVersion?: number | undefined
+}
+
+export const DEFINITION_OPTIONS: OptionKinds<Definition<unknown, unknown>> = {
+  initial: 'any',
+  commands: 'object',
+  migrations: 'any',
+  version: 'any',
+  refuseWhenOutdated: 'boolean',
+  maxClusterVersion: 'number',
+}
+
+type Unchecked = Omit<Definition<never, Commands<never>>, 'initial'> & { readonly initial: unknown }
+
+interface Migration {
+  readonly run: (state: never) => unknown
+  readonly compatible: boolean
+  /** Whether the name is an integer key of an object, which JavaScript lists first wherever it was written. */
+  readonly isHoisted: boolean
+}
+
+/** A validated `Definition`. */
+export interface Program {
+  /** The encoded initial state, in the format that every release can read. */
+  readonly initial: Uint8Array
+  /** The encoded initial state with Buffers preserved. */
+  readonly exactInitial: Uint8Array
+  /** Describes the first part of `initial` that serializing drops, such as a getter. Earlier releases allowed it, so it is only logged. */
+  readonly initialFlaw: string | undefined
+  readonly commands: Commands<never>
+  readonly migrations: ReadonlyMap<string, Migration>
+  readonly version: number | string | undefined
+  readonly refuseWhenOutdated: boolean
+  readonly maxClusterVersion: number
+  readonly maxEntryBytes: number
+}
+
+/** The cluster version of release 0.2.0, the first with `replicate`. */
+const FIRST_VERSION = RULE_VERSIONS.peerCalls
+const DEFAULT_MAX_COMMAND_BYTES = 1024 * 1024
+/** The space that an announcement needs for the member's name, the removed members and the session header. */
+const ANNOUNCEMENT_OVERHEAD_BYTES = 4096
+
+/** Validates a definition. Throws CONFIG (fatal). */
+export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MAX_COMMAND_BYTES): Program {
+  const { initial, commands, migrations = {}, version, refuseWhenOutdated = false, maxClusterVersion = LATEST_VERSION } = definition
+  if (version !== undefined && !Number.isFinite(version) && (typeof version !== 'string' || version === '')) {
+    throw configError('version must be a finite number or a non-empty string')
+  }
+  if (!Number.isInteger(maxClusterVersion) || maxClusterVersion < FIRST_VERSION) {
+    throw configError(`maxClusterVersion must be an integer of at least ${FIRST_VERSION}, not ${maxClusterVersion}`)
+  }
+  if (!isObject(commands) || Object.keys(commands).length === 0) {
+    throw configError('commands is missing or empty', 'For example: commands: { add: (state, by) => (state.n += by) }.')
+  }
+  if (!isObject(migrations) || Array.isArray(migrations)) {
+    throw configError('migrations must be an object of named functions', 'For example: { addVisits: (state) => { state.visits = 0 } }.')
+  }
+  for (const [name, command] of Object.entries(commands)) requireFunction(`commands.${name}`, command)
+  const named = readMigrations(migrations)
+  const encoded = encodeInitial(initial)
+  requireContainer(initial)
+  const bytes = encoded.length + encodeValue([...Object.keys(commands), ...named.keys()]).length + ANNOUNCEMENT_OVERHEAD_BYTES
+  if (bytes > maxBytes) {
+    throw configError(
+      `initial needs a log entry of ${bytes} bytes, but limits.maxCommandBytes is ${maxBytes}`,
+      'Load large data with commands.',
+    )
+  }
+  return {
+    initial: encodeValue(initial),
+    exactInitial: encoded,
+    initialFlaw: flawOf(initial),
+    commands: { ...commands },
+    migrations: named,
+    version,
+    refuseWhenOutdated,
+    maxClusterVersion: Math.min(maxClusterVersion, LATEST_VERSION),
+    maxEntryBytes: maxBytes,
+  }
+}
+
+function encodeInitial(initial: unknown): Uint8Array {
+  try {
+    return encodeWith(initial, { keepsBuffers: true })
+  } catch (error) {
+    throw configError(`initial: ${messageOf(error)}`, error instanceof BalsaError ? error.hint : undefined)
+  }
+}
+
+function requireContainer(initial: unknown): asserts initial is object {
+  if (!isObject(initial) || ['date', 'bytes', 'buffer'].includes(kindOf(initial))) {
+    throw configError('initial must be a plain object, array, Map or Set', 'Commands change it in place. Wrap a single value: { value }.')
+  }
+}
+
+function flawOf(initial: object): string | undefined {
+  try {
+    encodeWith(initial, { check: requireStorable })
+    return undefined
+  } catch (error) {
+    return messageOf(error)
+  }
+}
+
+export const isDigits = (name: string): boolean => /^\d+$/.test(name)
+const isIntegerKey = (name: string): boolean => String(Number(name) >>> 0) === name
+
+/** An object lists '10' before '09'. Puts each integer key after the last name that is a lower number. */
+function orderedEntries(object: object): [string, unknown][] {
+  const entries = Object.entries(object)
+  const ordered = entries.filter(([name]) => !isIntegerKey(name))
+  for (const entry of entries.filter(([name]) => isIntegerKey(name))) {
+    ordered.splice(ordered.findLastIndex(([name]) => isDigits(name) && Number(name) < Number(entry[0])) + 1, 0, entry)
+  }
+  return ordered
+}
+
+function readMigrations(given: object): Map<string, Migration> {
+  const migrations = new Map<string, Migration>()
+  for (const [name, migration] of types.isMap(given) ? given : orderedEntries(given)) {
+    if (typeof name !== 'string') throw configError(`the name of a migration must be a string, not ${typeof name}`)
+    const isHoisted = !types.isMap(given) && isIntegerKey(name)
+    migrations.set(name, { ...readMigration(`migrations.${name}`, migration), isHoisted })
+  }
+  return migrations
+}
+
+function readMigration(option: string, given: unknown): Omit<Migration, 'isHoisted'> {
+  const { run, compatible = false, ...rest } = (isObject(given) ? given : { run: given }) as Partial<Migration>
+  if (typeof compatible !== 'boolean' || Object.keys(rest).length > 0) {
+    throw configError(`${option} must be a function, or { run, compatible: true }`)
+  }
+  requireFunction(isObject(given) ? `${option}.run` : option, run)
+  return { run: run as Migration['run'], compatible }
+}
+
+function requireFunction(option: string, value: unknown): void {
+  if (Object.prototype.toString.call(value) !== '[object Function]') throw configError(`${option} must be a synchronous function`)
+}

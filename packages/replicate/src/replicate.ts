@@ -1,0 +1,216 @@
+import { setImmediate } from 'node:timers/promises'
+import { NodeClock, NodeRandom } from '@balsa/host'
+import { boundLogger, guardMethods, outsideContext } from '@balsa/host/internal'
+import {
+  aliased,
+  type BackupInfo,
+  backupRequest,
+  checkOperatingOptions,
+  CLUSTER_OPTIONS,
+  type ClusterOptions,
+  clusterOrSingle,
+  configError,
+  type Deadline,
+  EVENTS,
+  type ManagementOptions,
+  type MembershipCalls,
+  OPERATING_OPTIONS,
+  type OperatingCalls,
+  type OperatingOptions,
+  type Replica,
+  timingOf,
+  withTimeout,
+} from '@balsa/node/internal'
+import { BalsaError, type CallOptions, checkOptions, DEFAULT_ELECTION_TIMEOUT_MS, type OptionKinds, type ReadOptions } from '@balsa/raft'
+import { stateSaverIn, saveState } from './backups.js'
+import { assemble, type CommandCalls, commandCalls, type Instance, type ReplicatedStatus } from './instance.js'
+import type { InstancePorts, InstanceReplica } from './member-context.js'
+import { nodeSupervisor } from './node-supervisor.js'
+import { type Commands, type Definition, DEFINITION_OPTIONS, readProgram } from './program.js'
+import type { Unsubscribe } from './subscriptions.js'
+
+/** Options of {@link replicate}. A single node needs only `dataDir`, `initial` and `commands`. */
+export interface ReplicateOptions<State, Defined> extends ClusterOptions, OperatingOptions, Definition<State, Defined> {
+  /** How long a command or read may take, including retries, in ms. Default 30,000; Infinity for no limit. */
+  readonly deadlineMs?: number
+  /** An alias of `deadlineMs`. */
+  readonly timeoutMs?: number
+  /** As in `openStore`: sets `core.electionTimeoutMs`, and the heartbeat interval to a fifth of it unless `core` sets that. */
+  readonly electionTimeoutMs?: number
+  /** The log size that triggers a snapshot, in bytes; -1 = never. Default 8 MiB. `snapshots.maxLogBytes` is an alias. */
+  readonly maxLogBytes?: number
+}
+
+/** Without `id` and `members`, the member is a single node that opens no port. */
+type SingleOrClustered<State, Defined> = Omit<ReplicateOptions<State, Defined>, 'id' | 'members'> & Partial<ClusterOptions>
+
+interface BackupOptions extends ManagementOptions {
+  /** Backs up what this member knows to be committed, without needing a quorum. */
+  readonly stale?: boolean
+  /** Like `stale`, but includes the rest of this member's log. Those commands may have been acknowledged, or may never commit. */
+  readonly uncommitted?: boolean
+}
+
+interface ReplicatedBackup extends BackupInfo {
+  /** Set with the option `stale`: the number of entries at the end of this member's log that the backup does not include. */
+  readonly omittedEntries?: number
+}
+
+type ChangeArguments = Parameters<Replica['changeMembership']>
+
+/** One member's handle on replicated state. */
+export interface Replicated<State, Defined> extends AsyncDisposable, MembershipCalls, OperatingCalls, Pick<Replica, 'closed' | 'on'> {
+  /** Resolves when this member has stopped: to null after `close()`, otherwise to the fatal error. `closed` is an alias. */
+  readonly stopped: Replica['closed']
+  /**
+   * Runs a command and returns its result. Its changes take effect exactly once, on every member. Works on any member.
+   * @throws What the command threw; the state is then unchanged. Refused: INVALID (not serializable), TOO_LARGE, FEATURE_UNAVAILABLE (a
+   * member lacks the command), OVERLOADED, DEADLINE, ABORTED, STOPPED. OUTCOME_UNKNOWN when the call ends after the command was sent.
+   */
+  readonly commands: CommandCalls<Defined>
+  /** Like `commands`, but every call uses the given abort signal or timeout. */
+  commandsWith(options: CallOptions & Deadline): CommandCalls<Defined>
+  /**
+   * Returns a copy of what `reader` selects from the state. Linearizable, unless `options.consistency` says otherwise.
+   * @throws What `reader` threw. INVALID (it changes the state, or its result is not serializable), DEADLINE, ABORTED, STOPPED, TOO_STALE.
+   */
+  read<Value>(reader: (state: State) => Value, options?: ReadOptions & Deadline): Promise<Value>
+  /**
+   * Calls `listener` with copies of the new and previous result of `select` whenever committed changes alter it on this member. Changes
+   * that are applied together cause one call. `select` runs after every change, so keep it cheap. Errors from either function are logged.
+   * @throws INVALID, STOPPED.
+   */
+  subscribe<Value>(select: (state: State) => Value, listener: (value: Value, previous: Value) => unknown): Unsubscribe
+  /** This member's view of the cluster, and of how its program fits the state. */
+  status(): ReplicatedStatus
+  /**
+   * Writes a backup for `balsactl snapshot restore` that includes every command acknowledged before the call. An existing file is replaced
+   * atomically. The result's `revision` is a log index.
+   * @throws DEADLINE without a quorum, TOO_STALE without a quorum after a power loss, or UNAVAILABLE if the file cannot be written.
+   */
+  backup(path: string, options?: BackupOptions): Promise<ReplicatedBackup>
+  /** As on a `Replica`. */
+  changeMembership(changes: ChangeArguments[0], options?: ChangeArguments[1] & Deadline): ReturnType<Replica['changeMembership']>
+  /** Takes a snapshot, transfers leadership and stops this member. */
+  close(): Promise<void>
+}
+
+const OPTIONS: OptionKinds<ReplicateOptions<unknown, unknown>> = {
+  ...CLUSTER_OPTIONS,
+  ...OPERATING_OPTIONS,
+  ...DEFINITION_OPTIONS,
+  deadlineMs: 'number',
+  timeoutMs: 'number',
+  electionTimeoutMs: 'number',
+  maxLogBytes: 'number',
+}
+
+const DEFAULT_TIMEOUT_MS = 30_000
+/** The default log size that triggers a snapshot. It is low because even a small log holds many entries, all replayed on a restart. */
+const MAX_LOG_BYTES = 8 * 1024 * 1024
+
+/**
+ * Keeps a JavaScript value durable and identical on several processes. Resolves as soon as this member runs; commands and reads wait for a
+ * majority. A corrupt log or snapshot is repaired first, which may wait for the peers. Without `id` and `members`, this is a single
+ * node that opens no port, and can later grow into a cluster.
+ * @example
+ * const counter = await replicate({ dataDir, id, members, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
+ * await counter.commands.add(2)
+ * await counter.read((state) => state.n)
+ * @throws CONFIG for invalid options, and the errors of `Replica.open`.
+ */
+export async function replicate<State extends object, Defined extends Commands<State>>(
+  options: SingleOrClustered<State, Defined>,
+): Promise<Replicated<State, Defined>> {
+  checkOptions('replicate', options, OPTIONS, 'CONFIG')
+  checkOperatingOptions('replicate', options)
+  const bound = { ...options, ...boundLogger(options), ...replicaTuning(options) }
+  return guardMethods(await outsideContext(() => open<State, Defined>(bound)))
+}
+
+function replicaTuning(options: Pick<ReplicateOptions<unknown, unknown>, 'core' | 'snapshots' | 'electionTimeoutMs' | 'maxLogBytes'>) {
+  const { core = {}, snapshots = {}, electionTimeoutMs, maxLogBytes } = options
+  return {
+    core: { ...timingOf(electionTimeoutMs), ...aliased(core, 'electionTimeoutMs', 'electionTimeoutMs', electionTimeoutMs, 'CONFIG') },
+    snapshots: aliased(snapshots, 'maxLogBytes', 'maxLogBytes', maxLogBytes, 'CONFIG'),
+  }
+}
+
+async function open<State extends object, Defined extends Commands<State>>(
+  options: SingleOrClustered<State, Defined>,
+): Promise<Replicated<State, Defined>> {
+  const { dataDir, deadlineMs, core = {}, limits = {} } = options
+  const { timeoutMs = DEFAULT_TIMEOUT_MS } = aliased(options, 'timeoutMs', 'deadlineMs', deadlineMs, 'CONFIG')
+  if (timeoutMs <= 0) throw configError(`${deadlineMs === undefined ? 'timeoutMs' : 'deadlineMs'} must be greater than 0, not ${timeoutMs}`)
+  const program = readProgram(options, options.limits?.maxCommandBytes)
+  const { maxClusterVersion } = program
+  const cluster = clusterOrSingle(options)
+  const snapshots = { maxLogBytes: MAX_LOG_BYTES, ...options.snapshots }
+  const { openNodeMember } = await import('@balsa/node/internal/node-member')
+  const { errorsAsWarnings } = await import('@balsa/node/internal/opening')
+  const logger = options.logger ?? errorsAsWarnings((text) => process.emitWarning(`replicate: ${dataDir}: ${text}`, 'BalsaWarning'))
+  let isStopping = (): boolean => options.signal?.aborted === true
+  const assembly = assemble(program, {
+    pause: () => setImmediate(),
+    keepAside: stateSaverIn(dataDir, logger, () => isStopping()),
+    onMistake: ({ message, hint, stack }) => logger.error({ hint, stack }, message),
+  })
+  let obstacle: InstancePorts['obstacle']
+  const settings = () => ({ core, limits, snapshots, maxClusterVersion, busyPolling: false, stateMachine: assembly.newMachine() })
+  const member = await openNodeMember(
+    { ...options, call: 'replicate', cluster, onObstacle: (found) => (obstacle = found), deadlineMs: timeoutMs },
+    async () => ({ kind: 'replicate', reopens: true, settings }),
+  )
+  const { replica } = member
+  isStopping = () => replica.status().state !== 'running'
+  const instance = assembly.start(replica as Replica as InstanceReplica, {
+    clock: new NodeClock(),
+    random: new NodeRandom(),
+    logger,
+    supervisor: nodeSupervisor,
+    obstacle,
+  })
+  const commandsWith = (call: CallOptions) =>
+    commandCalls<Defined>(program, async (name, args) => instance.call(name, args, { timeoutMs, ...withTimeout(call) }))
+  const close = async (): Promise<void> => {
+    isStopping = () => true
+    await member.trySnapshot()
+    await instance.drain(core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS)
+    await replica.close({ transferLeadership: true })
+  }
+  return {
+    ...member.membership,
+    metrics: () => replica.metrics(),
+    backup: async (path, call = {}) => backup(instance, path, call, timeoutMs),
+    commands: commandCalls<Defined>(program, (name, args) => instance.call(name, args, { timeoutMs })),
+    commandsWith,
+    read: async <Value>(reader: (state: State) => Value, call: ReadOptions = {}) =>
+      instance.read(reader, { timeoutMs, ...withTimeout(call) }) as Promise<Value>,
+    stopped: replica.closed,
+    closed: replica.closed,
+    subscribe: (select, listener) => instance.subscriptions.add(select, listener),
+    status: () => instance.status(),
+    on: (type, listener) => {
+      if (Object.hasOwn(EVENTS, type)) return replica.on(type, listener)
+      const hint = `Use subscribe(select, listener) for changes of the state. The events are: ${Object.keys(EVENTS).join(', ')}.`
+      throw new BalsaError('INVALID', `on: unknown event ${JSON.stringify(type)}`, { hint })
+    },
+    changeMembership: async (changes, call = {}) => replica.changeMembership(changes, withTimeout(call)),
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}
+
+async function backup(instance: Instance, file: string, options: BackupOptions, defaultMs: number): Promise<ReplicatedBackup> {
+  const { uncommitted = false, ...call } = options
+  checkOptions('backup', { uncommitted }, { uncommitted: 'boolean' })
+  const { path, stale, timeoutMs } = backupRequest(file, call, defaultMs)
+  const read = { timeoutMs, consistency: stale ? 'stale' : 'linearizable' } as const
+  const { index, state, omittedEntries } = await instance.backup(read, uncommitted).catch((cause: unknown) => {
+    if (!(cause instanceof BalsaError) || cause.code !== 'TOO_STALE') throw cause
+    const hint = "Start a majority, or pass { uncommitted: true } to back up this member's whole log."
+    throw new BalsaError('TOO_STALE', `backup: ${cause.message}`, { cause, hint })
+  })
+  const info = await saveState(path, index, () => state)
+  return stale || uncommitted ? { ...info, omittedEntries } : info
+}

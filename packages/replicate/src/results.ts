@@ -1,0 +1,70 @@
+/** A command's result in the log: its return value, or its error's name, message and primitive properties. */
+import { decodeValue, encodeValue } from '@balsa/node/internal'
+import { BalsaError, isErrorCode, messageOf } from '@balsa/raft'
+
+export interface CommandResult {
+  readonly ok: boolean
+  readonly value: Uint8Array
+}
+
+interface ErrorFields {
+  readonly name?: string
+  readonly message: string
+  readonly code?: string
+}
+
+/** Maps a failed result to the value that the command threw in this process, so that the caller gets the original class and stack. */
+const thrown = new WeakMap<CommandResult, unknown>()
+const BUILT_IN_ERRORS = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError]
+
+/** The key that stores an error's class name. `name` is not enough, because many error classes do not set it. */
+const CLASS_KEY = '\0class'
+
+/**
+ * Encodes a thrown value as a result. Pass `namesClass: false` to omit the error's class name if release 0.2.0 may read the result. That
+ * release would show the name as an extra property of the error.
+ */
+export function failure(error: unknown, namesClass = true): CommandResult {
+  const result = { ok: false, value: encodeError(error, namesClass) }
+  thrown.set(result, error)
+  return result
+}
+
+function encodeError(error: unknown, namesClass: boolean): Uint8Array {
+  try {
+    const fields = error instanceof Error ? Object.entries({ ...error, name: error.name }) : []
+    if (namesClass && error instanceof Error) fields.push([CLASS_KEY, error.constructor.name])
+    const simple = fields.filter(([, value]) => ['string', 'number', 'boolean'].includes(typeof value))
+    return encodeValue({ ...Object.fromEntries(simple), message: messageOf(error) })
+  } catch {
+    return encodeValue({ message: 'the command threw a value that cannot be printed' })
+  }
+}
+
+function decodeError({ value }: CommandResult): { className: unknown; fields: ErrorFields } {
+  const { [CLASS_KEY]: className, ...fields } = decodeValue(value) as ErrorFields & { [CLASS_KEY]?: string }
+  return { className, fields }
+}
+
+/** Makes `settle(logged)` throw the error object of `local`, a run of the same command on this member, if the error classes match. */
+export function adoptError(logged: CommandResult, local: CommandResult): void {
+  const error = thrown.get(local)
+  if (local.ok) return
+  if (Buffer.compare(logged.value, local.value) !== 0) {
+    const { className, fields } = decodeError(logged)
+    if (!(error instanceof Error) || className !== decodeError(local).className) return
+    // Copy the logged fields, so that times and random values come from the run that was committed.
+    for (const [key, value] of Object.entries(fields)) if (Reflect.get(error, key) !== value) Reflect.defineProperty(error, key, { value })
+  }
+  thrown.set(logged, error)
+}
+
+/** Returns what the command returned, or throws what it threw. */
+export function settle(result: CommandResult): unknown {
+  if (result.ok) return decodeValue(result.value)
+  if (thrown.has(result)) throw thrown.get(result)
+  const { fields } = decodeError(result)
+  const { name, message, code = '' } = fields
+  const ErrorClass = BUILT_IN_ERRORS.find((each) => each.name === name) ?? Error
+  throw Object.assign(name === 'BalsaError' && isErrorCode(code) ? new BalsaError(code, message) : new ErrorClass(message), fields)
+}
