@@ -11,6 +11,7 @@ export default defineConfig({
       { find: 'virtual-cluster', replacement: source('../tests/virtual-cluster.ts') },
       { find: 'call-order-model', replacement: source('../tests/call-order-model.ts') },
       { find: 'overload', replacement: source('../tests/overload.ts') },
+      { find: '@balsa/proto/internal', replacement: source('proto/src/internal/index.ts') },
       { find: '@balsa/proto/grpc-code', replacement: source('proto/src/grpc-code.ts') },
       { find: '@balsa/raft/conformance', replacement: source('raft/src/testing/conformance/index.ts') },
       { find: '@balsa/server/grpc', replacement: source('server/src/transport/grpc/index.ts') },

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module'
 import type { Namespace, WithTtl } from '@balsa/kv'
-import { BalsaError, checkOptions } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { checkOptions } from '@balsa/raft/internal'
 import { FailureWarnings } from './failure-warnings.js'
 import { COUNTER_OPTIONS, checkBlockSize, type CounterName, HitCounters, type RateLimitStoreOptions } from './hit-counters.js'
 import { isNewlyShared } from './limit-registration.js'

@@ -1,4 +1,4 @@
-import { escapeControl } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'
 

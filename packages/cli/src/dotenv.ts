@@ -4,7 +4,7 @@
  * The flag is not called `--env-file`, because Node.js acts on that one even after the script's name, and applies the file's NODE_OPTIONS.
  */
 import { isUtf8 } from 'node:buffer'
-import { decodeText } from '@balsa/host'
+import { decodeText } from '@balsa/host/internal'
 
 const BLANK = /[^\S\n]/.source
 const NAME = /[\p{L}\p{N}_.[\]-]+/u.source

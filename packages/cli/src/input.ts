@@ -1,7 +1,8 @@
 import { createReadStream } from 'node:fs'
 import type { Readable } from 'node:stream'
-import { readLines, readText } from '@balsa/host'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { readLines, readText } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { UsageError } from './text.js'
 
 /** How messages refer to a FILE argument. */

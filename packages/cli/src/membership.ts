@@ -1,9 +1,11 @@
 /** Helpers for the member commands: finding members, building start commands and reporting progress. */
 import type { Client } from '@balsa/client'
-import { formatAddress, isLocalHost, parseAddress } from '@balsa/host'
+import { formatAddress, isLocalHost, parseAddress } from '@balsa/host/internal'
 import type { MemberDetail, MembersView } from '@balsa/kv'
-import { BalsaError, shellWord } from '@balsa/raft'
-import { escapeControl, formatId } from '@balsa/server'
+import { BalsaError } from '@balsa/raft'
+import { shellWord } from '@balsa/raft/internal'
+import { formatId } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'
 

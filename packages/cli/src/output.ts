@@ -1,4 +1,4 @@
-import { escapeControl, escapeJson } from '@balsa/server'
+import { escapeControl, escapeJson } from '@balsa/server/internal'
 
 export const OUTPUT_FORMATS = ['plain', 'table', 'json'] as const
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number]

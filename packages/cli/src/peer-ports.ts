@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
-import { parseAddress, socketFailure } from '@balsa/host'
-import type { Connect } from '@balsa/host/internal'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { type Connect, parseAddress, socketFailure } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 
 /** Opens connections to one of a cluster's peer ports. It stays with a member for as long as that member accepts them. */
 export class PeerPorts {

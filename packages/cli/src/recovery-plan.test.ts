@@ -1,4 +1,5 @@
-import { asIndex, asMemberId, asTerm, type Configuration, foundingConfiguration, type StoreSurvey } from '@balsa/raft'
+import { asIndex, asMemberId, asTerm, type Configuration, foundingConfiguration } from '@balsa/raft'
+import type { StoreSurvey } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { planRecovery, roleOf, type Survivor } from './recovery-plan.js'
 

@@ -1,6 +1,8 @@
 /** Plans a recovery after the loss of quorum: which survivor to keep, and which writes may be lost. Changes no files. */
-import { asMemberId, BalsaError, type Configuration, type MemberId, type StoreSurvey } from '@balsa/raft'
-import { escapeControl, formatId } from '@balsa/server'
+import { asMemberId, BalsaError, type Configuration, type MemberId } from '@balsa/raft'
+import type { StoreSurvey } from '@balsa/raft/internal'
+import { formatId } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 
 /** A stopped member's data directory and what was found in it. */
 export interface Survivor {

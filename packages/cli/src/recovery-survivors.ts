@@ -1,6 +1,8 @@
 /** Classifies the directories given to `recover` as intact or damaged. Changes no files. */
-import { crc32, NodeFileSystem, ValuePatcher } from '@balsa/host'
-import { BalsaError, diagnoseStore } from '@balsa/raft'
+import { crc32, NodeFileSystem } from '@balsa/host'
+import { ValuePatcher } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { diagnoseStore } from '@balsa/raft/internal'
 import { requireMember, verifyState } from './stopped-member.js'
 import type { Survivor } from './recovery-plan.js'
 

@@ -1,6 +1,8 @@
 /** Throws DATA_DIRECTORY unless `directory` has a member's identity file. */
-import { NodeFileSystem, type VerifyOptions, verifyTables } from '@balsa/host'
-import { BalsaError, type FileSystem, IDENTITY_NAME } from '@balsa/raft'
+import { NodeFileSystem } from '@balsa/host'
+import { type VerifyOptions, verifyTables } from '@balsa/host/internal'
+import { BalsaError, type FileSystem } from '@balsa/raft'
+import { IDENTITY_NAME } from '@balsa/raft/internal'
 
 export async function requireMember(directory: string, fileSystem: FileSystem = new NodeFileSystem()): Promise<void> {
   if (await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) return

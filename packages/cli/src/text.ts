@@ -1,5 +1,6 @@
-import { BalsaError, type ErrorCode, messageOf } from '@balsa/raft'
-import { escapeControl } from '@balsa/server'
+import { BalsaError, type ErrorCode } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
+import { escapeControl } from '@balsa/server/internal'
 import { EXIT, type ExitCode } from './io.js'
 
 /** A mistake on the command line. */

@@ -1,9 +1,17 @@
 import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
-import { normalizePem, pemFault, type PemKind, readTextFileSync, type TlsOptions } from '@balsa/host'
-import { type Connect, observeRejection, pskClientConnect } from '@balsa/host/internal'
+import type { TlsOptions } from '@balsa/host'
+import {
+  type Connect,
+  normalizePem,
+  observeRejection,
+  pemFault,
+  type PemKind,
+  pskClientConnect,
+  readTextFileSync,
+} from '@balsa/host/internal'
 import type { DialOptions } from '@balsa/node/internal'
-import { messageOf } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { DOTENV_HINT, secretInDotenv } from './dotenv.js'
 import type { CommonOptions, TlsFlags } from './options.js'
 import { UsageError } from './text.js'

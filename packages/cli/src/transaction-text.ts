@@ -14,8 +14,10 @@
  * Whitespace separates words. A double-quoted word is a JSON string, and a single-quoted one is literal. A quoted word is never an option.
  * A `#` at the start of a word begins a comment.
  */
-import { type Condition, type Operation, type RangeSelection, type Selection, toTxn, type Transaction } from '@balsa/kv'
-import { BalsaError, messageOf } from '@balsa/raft'
+import type { Condition, Operation, RangeSelection, Selection, Transaction } from '@balsa/kv'
+import { toTxn } from '@balsa/kv/internal'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { parseLease } from './leases.js'
 import { wholeNumber } from './selection.js'
 import { UsageError } from './text.js'

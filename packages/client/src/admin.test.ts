@@ -1,4 +1,4 @@
-import type { StoreAnswer } from '@balsa/kv'
+import type { StoreAnswer } from '@balsa/kv/internal'
 import type { LeaderRequest } from '@balsa/machine/internal'
 import { asMemberId } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'

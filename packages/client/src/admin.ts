@@ -1,4 +1,5 @@
-import type { AlarmsView, CallOptions, MembersView, StoreAnswer } from '@balsa/kv'
+import type { AlarmsView, CallOptions, MembersView } from '@balsa/kv'
+import type { StoreAnswer } from '@balsa/kv/internal'
 import type { AdminAnswer, LeaderRequest } from '@balsa/machine/internal'
 import { BalsaError, type MembershipChange } from '@balsa/raft'
 

@@ -1,4 +1,4 @@
-import { storeConformance } from '@balsa/kv/conformance'
+import { storeConformance } from '@balsa/kv/internal'
 import { describe, it } from 'vitest'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 

@@ -1,4 +1,4 @@
-import { beginFrame, ByteWriter, endFrame } from '@balsa/raft'
+import { beginFrame, ByteWriter, endFrame } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { encodeResponse, ScriptedCluster, testCrc32 } from './scripted-cluster.test-support.js'
 

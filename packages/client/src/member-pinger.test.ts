@@ -1,4 +1,5 @@
-import { BalsaError, type Dialer } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import type { Dialer } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 

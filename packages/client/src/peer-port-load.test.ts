@@ -1,4 +1,5 @@
-import type { Clock, Dialer } from '@balsa/raft'
+import type { Clock } from '@balsa/raft'
+import type { Dialer } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 

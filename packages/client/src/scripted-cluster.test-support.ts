@@ -19,19 +19,8 @@ import {
   wireError,
   writeResponse,
 } from '@balsa/machine/internal'
-import {
-  type AppliedCommand,
-  asIndex,
-  asTerm,
-  BalsaError,
-  ByteWriter,
-  CLIENT_MAGIC,
-  type Connection,
-  FrameDecoder,
-  ManualClock,
-  MemoryStreams,
-  SeededRandom,
-} from '@balsa/raft'
+import { type AppliedCommand, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { ByteWriter, CLIENT_MAGIC, type Connection, FrameDecoder, MemoryStreams } from '@balsa/raft/internal'
 import { Client, type ClientOptions } from './client.js'
 
 /** A stand-in checksum. The real CRC-32 comes from the host package. */

@@ -1,4 +1,5 @@
-import type { AttemptHandlers, MemberStatus } from '@balsa/kv'
+import type { MemberStatus } from '@balsa/kv'
+import type { AttemptHandlers } from '@balsa/kv/internal'
 import { ManualClock } from '@balsa/raft'
 import { expect, it, vi } from 'vitest'
 import { StatusPoller } from './status-poller.js'

@@ -1,4 +1,4 @@
-import type { Attempt, StoreAnswer, StoreBackend } from '@balsa/kv'
+import type { Attempt, StoreAnswer, StoreBackend } from '@balsa/kv/internal'
 import type { Clock, Timer } from '@balsa/raft'
 
 const INTERVAL_MS = 1000

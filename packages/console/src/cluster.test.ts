@@ -1,4 +1,4 @@
-import type { ClusterReport, MemberReport } from '@balsa/server'
+import type { ClusterReport, MemberReport } from '@balsa/server/internal'
 import { describe, expect, it } from 'vitest'
 import { alarmTexts, healthOf, lagOf, logScale, placeOn, quorumVerdict, roleOf, summaryOf } from './cluster.js'
 

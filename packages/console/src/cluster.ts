@@ -1,5 +1,5 @@
 /** Derives the cluster screen's texts and bar lengths from a cluster report. */
-import type { ClusterReport, MemberReport } from '@balsa/server'
+import type { ClusterReport, MemberReport } from '@balsa/server/internal'
 import { formatCount, formatDuration, listed, plural } from './format.js'
 
 export type Level = 'good' | 'warn' | 'bad'

@@ -1,4 +1,4 @@
-import { prefixRange } from '@balsa/kv'
+import { prefixRange } from '@balsa/kv/internal'
 import type { KeyRange } from '@balsa/machine/internal'
 import { beginsWith, fromBase64, toBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'

@@ -1,7 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Member, parseConfig } from '@balsa/server'
+import { Member } from '@balsa/server'
+import { parseConfig } from '@balsa/server/internal'
 import { freePorts } from 'test-ports'
 import { Gateway } from './gateway.js'
 

@@ -1,5 +1,6 @@
 import { MemoryBackend, TABLES } from '@balsa/machine/internal'
-import { BalsaError, CRASH_MODES, MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { BalsaError, MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { CRASH_MODES } from '@balsa/raft/internal'
 import { expect, test } from 'vitest'
 import { hasCode } from './context.js'
 import type { Engine, EngineOptions } from './engine.js'

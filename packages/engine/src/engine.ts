@@ -18,7 +18,8 @@ import {
   type TableReader,
   type WriteBatch,
 } from '@balsa/machine/internal'
-import { BalsaError, type IncomingState, invariant, messageOf, type SharedState } from '@balsa/raft'
+import { BalsaError, type IncomingState, type SharedState } from '@balsa/raft'
+import { invariant, messageOf } from '@balsa/raft/internal'
 import { Context, type EngineFiles, hasCode, type Progress, stopped } from './context.js'
 import { createDirectory, findManifest, removeLeftovers, segmentNames, stagedName } from './files/directory.js'
 import { emptyManifest, MANIFEST, type Manifest } from './files/manifest.js'

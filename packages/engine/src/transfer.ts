@@ -4,7 +4,8 @@
  *     "BALSASEG" | u32 manifest length | manifest | the segments, in the manifest's order
  */
 import { bytesEqual } from '@balsa/machine/internal'
-import { ByteWriter, type FileHandle, type IncomingState, type SharedState } from '@balsa/raft'
+import type { FileHandle, IncomingState, SharedState } from '@balsa/raft'
+import { ByteWriter } from '@balsa/raft/internal'
 import { type Context, corrupt } from './context.js'
 import { stagedName } from './files/directory.js'
 import { decodeManifest, encodeManifest, MAGIC, MAX_MANIFEST_BYTES, type Manifest, writeManifest } from './files/manifest.js'

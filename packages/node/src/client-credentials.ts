@@ -1,9 +1,10 @@
 /** The client certificates for `connect`. They are needed only to dial, so the files are read and checked for expiry on each dial. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { requireTls, type TlsOptions } from '@balsa/host'
-import { expiryNotice } from '@balsa/host/internal'
-import { BalsaError, messageOf } from '@balsa/raft'
+import type { TlsOptions } from '@balsa/host'
+import { expiryNotice, requireTls } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 
 export type ClientTlsPaths = { readonly [Name in keyof TlsOptions]?: string | undefined }
 

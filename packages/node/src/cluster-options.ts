@@ -1,5 +1,6 @@
 /** The options with which `openStore`, `replicate` and `Replica.open` describe a cluster. */
 import { resolve } from 'node:path'
+import type { TlsOptions } from '@balsa/host'
 import {
   formatAddress,
   type HostPort,
@@ -9,13 +10,14 @@ import {
   pskPeerSockets,
   requireSecret,
   requireTls,
-  type TlsOptions,
-  type TlsSource,
+  sameAddress,
   tlsPeerSockets,
-} from '@balsa/host'
-import { sameAddress, tokenIdOf } from '@balsa/host/internal'
-import { BalsaError, checkOptions, invariant, type Member, type OptionKinds } from '@balsa/raft'
-import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
+  type TlsSource,
+  tokenIdOf,
+} from '@balsa/host/internal'
+import { BalsaError, type Member } from '@balsa/raft'
+import { checkOptions, invariant, type OptionKinds } from '@balsa/raft/internal'
+import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server/internal'
 
 /** Paths of PEM files. A member checks them every ten seconds, and uses renewed ones for new connections. */
 export interface TlsPaths {

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises'
 import type { Store } from '@balsa/kv'
-import { dailyCallConformance } from '@balsa/kv/conformance'
+import { dailyCallConformance } from '@balsa/kv/internal'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
 import { readyCluster, temporaryDirectory } from './local-cluster.test-support.js'

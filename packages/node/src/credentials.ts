@@ -1,6 +1,14 @@
 /** Manages an embedded member's certificates: reloads the files, warns before they expire, and mentions an expiry in errors. */
-import { certificateFault, NodeClock, parseAddress, TlsFiles, type TlsSource } from '@balsa/host'
-import { expiryNotice, isCertificateFailure, watchExpiry } from '@balsa/host/internal'
+import { NodeClock } from '@balsa/host'
+import {
+  certificateFault,
+  expiryNotice,
+  isCertificateFailure,
+  parseAddress,
+  TlsFiles,
+  type TlsSource,
+  watchExpiry,
+} from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { type Cluster, configError } from './cluster-options.js'
 import type { OpenContext } from './embedded/opening.js'

@@ -1,5 +1,5 @@
 import type { Store } from '@balsa/kv'
-import { storeConformance } from '@balsa/kv/conformance'
+import { storeConformance } from '@balsa/kv/internal'
 import { MaintenanceService } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import { Member } from '@balsa/server'

@@ -1,6 +1,7 @@
 import { open, readdir, rm } from 'node:fs/promises'
 import { NodeFileSystem } from '@balsa/host'
-import { Member, parseConfig } from '@balsa/server'
+import { Member } from '@balsa/server'
+import { parseConfig } from '@balsa/server/internal'
 import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from './connect.js'

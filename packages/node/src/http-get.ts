@@ -1,7 +1,6 @@
 import { request } from 'node:http'
 import { request as secureRequest } from 'node:https'
-import { parseAddress, secureContextOptions, socketFailure } from '@balsa/host'
-import { acceptSameNameCas } from '@balsa/host/internal'
+import { acceptSameNameCas, parseAddress, secureContextOptions, socketFailure } from '@balsa/host/internal'
 import type { DialOptions } from './http2-dialer.js'
 
 export interface HttpResponse {

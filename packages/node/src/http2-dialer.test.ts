@@ -1,6 +1,6 @@
 import { constants, createSecureServer, createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2'
 import { createServer as createTcpServer, type Server, type Socket } from 'node:net'
-import type { Http2Session } from '@balsa/client'
+import type { Http2Session } from '@balsa/client/internal'
 import { afterEach, describe, expect, it } from 'vitest'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 import { pem } from './tls.test-support.js'

@@ -1,9 +1,16 @@
 import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Stream, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectTcp, type LookupFunction } from 'node:net'
-import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '@balsa/client'
-import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
-import { type Connect, acceptSameNameCas, observeRejection } from '@balsa/host/internal'
-import { messageOf } from '@balsa/raft'
+import type {
+  HeaderFields,
+  Http2Dialer,
+  Http2Session,
+  Http2SessionHandlers,
+  Http2Stream,
+  Http2StreamHandlers,
+} from '@balsa/client/internal'
+import type { TlsOptions } from '@balsa/host'
+import { acceptSameNameCas, type Connect, observeRejection, secureContextOptions, socketFailure } from '@balsa/host/internal'
+import { messageOf } from '@balsa/raft/internal'
 import { rotatingLookup } from './rotating-lookup.js'
 
 /** The error codes of RFC 9113. Importing Node's `constants` would load its HTTP/2 module into every program. */

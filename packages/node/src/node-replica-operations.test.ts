@@ -8,7 +8,7 @@ import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { BalsaError } from '@balsa/raft'
 import { FAIL } from '@balsa/raft/internal'
-import { SILENT_LOGGER } from '@balsa/server'
+import { SILENT_LOGGER } from '@balsa/server/internal'
 import { run } from '../../cli/src/cli.test-support.js'
 import type {
   AppliedCommand,

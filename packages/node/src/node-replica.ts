@@ -1,14 +1,8 @@
 import { EventEmitter } from 'node:events'
 import { bindContext, boundLogger, guardMethods, outsideContext } from '@balsa/host/internal'
-import {
-  checkOptions,
-  type MemberId,
-  type OptionKinds,
-  type Replica as RaftReplica,
-  type ReplicaOptions as RaftReplicaOptions,
-  type StateMachine,
-} from '@balsa/raft'
-import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
+import type { MemberId, Replica as RaftReplica, ReplicaOptions as RaftReplicaOptions, StateMachine } from '@balsa/raft'
+import { checkOptions, type OptionKinds } from '@balsa/raft/internal'
+import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server/internal'
 import { CLUSTER_OPTIONS, type ClusterOptions, readClusterOptions } from './cluster-options.js'
 import type { BackupInfo } from './embedded/management-types.js'
 import { applicationCalls } from './replica/application-calls.js'

@@ -1,9 +1,10 @@
 /** Decides from the options of `openStore`, `replicate` and `Replica.open` whether a member bootstraps, joins or restarts. */
-import { NodeClock, PeerPort } from '@balsa/host'
-import { type NodePorts, type PeerAccess, type Place, planSearch, probesOn, tokenIdOf } from '@balsa/host/internal'
+import { NodeClock } from '@balsa/host'
+import { type NodePorts, type PeerAccess, PeerPort, type Place, planSearch, probesOn, tokenIdOf } from '@balsa/host/internal'
 import { asMemberId } from '@balsa/raft'
 import { awaitMembers, type BootstrapOptions, findStartingPoint } from '@balsa/raft/internal'
-import { clusterIdOf, DEFAULT_IDENTITY, drawId, type Logger, SILENT_LOGGER, soleMember } from '@balsa/server'
+import type { Logger } from '@balsa/server'
+import { clusterIdOf, DEFAULT_IDENTITY, drawId, SILENT_LOGGER, soleMember } from '@balsa/server/internal'
 import { type Cluster, peerSocketsOf } from './cluster-options.js'
 import type { Opening } from './embedded/opening.js'
 

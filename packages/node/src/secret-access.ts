@@ -1,9 +1,10 @@
 /** How a client reaches the members' peer ports with the cluster's secret. */
 import { randomInt } from 'node:crypto'
-import type { ClientOptions } from '@balsa/client'
-import { crc32, formatAddress, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
-import { type Connect, OtherTokenError, pskClientConnect, tokenIdOf } from '@balsa/host/internal'
-import { BalsaError, type Connection, type Dialer, type Member } from '@balsa/raft'
+import type { ClientOptions } from '@balsa/client/internal'
+import { crc32, NodeClock, NodeRandom } from '@balsa/host'
+import { type Connect, formatAddress, OtherTokenError, pskClientConnect, TcpDialer, tokenIdOf } from '@balsa/host/internal'
+import { BalsaError, type Member } from '@balsa/raft'
+import type { Connection, Dialer } from '@balsa/raft/internal'
 import { type ClusterOptions, configError, readMembers } from './cluster-options.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 

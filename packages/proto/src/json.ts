@@ -5,7 +5,8 @@
  * The input may also have lowerCamelCase names, 64-bit integers as numbers (read exactly), enums by number, null for an absent field, and
  * base64 that is unpadded, URL-safe or broken into lines. Unknown fields are ignored.
  */
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { fromBase64, toBase64 } from './base64.js'
 import { checkJsonBounds } from './json-bounds.js'
 import type { FieldType, MessageType } from './runtime/message-type.js'

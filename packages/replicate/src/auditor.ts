@@ -10,7 +10,8 @@
  * still reaches the state that the following changes were computed on.
  */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
-import { BalsaError, type Member, type MemberId, messageOf } from '@balsa/raft'
+import { BalsaError, type Member, type MemberId } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import type { LogEntry } from './entries.js'
 import type { MemberContext } from './member-context.js'
 import { collect } from './state/slices.js'

@@ -1,6 +1,6 @@
 /** Captures the state for a backup. Both functions return null if there is no state yet. */
-import { asIndex, BalsaError, EntryType } from '@balsa/raft'
-import { RECOVERY } from '@balsa/raft/internal'
+import { asIndex, BalsaError } from '@balsa/raft'
+import { EntryType, RECOVERY } from '@balsa/raft/internal'
 import type { MemberContext } from './member-context.js'
 
 export interface Backup {

@@ -1,5 +1,5 @@
-import { asIndex, asTerm, ByteWriter } from '@balsa/raft'
-import { REPLICATE_TAG } from '@balsa/raft/internal'
+import { asIndex, asTerm } from '@balsa/raft'
+import { ByteWriter, REPLICATE_TAG } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { CommandMachine } from './command-machine.js'
 import { type LogEntry, writeRecord } from './entries.js'

@@ -9,13 +9,15 @@
  */
 import { outsideContext } from '@balsa/host/internal'
 import { decodeValue, valueCodec } from '@balsa/node/internal'
-import { type AppliedCommand, BalsaError, invariant, type SessionOutcome, type StateMachine } from '@balsa/raft'
+import { type AppliedCommand, BalsaError, type StateMachine } from '@balsa/raft'
 import {
   decodeSessionCommand,
   hasRule,
+  invariant,
   REPLICATE_TAG as TAG,
   RULE_VERSIONS,
   type SessionCommand,
+  type SessionOutcome,
   SessionTable,
   snapshotHeader,
   splitSnapshot,

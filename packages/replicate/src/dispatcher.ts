@@ -9,26 +9,19 @@
  * Release 0.3.0 uses a different method, whose request is only the array of commands.
  */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
-import {
-  type AppliedCommand,
-  BalsaError,
-  type CallOptions,
-  type ErrorCode,
-  Fifo,
-  type MemberId,
-  messageOf,
-  type Proposed,
-  type SessionOutcome,
-} from '@balsa/raft'
+import { type AppliedCommand, BalsaError, type CallOptions, type ErrorCode, type MemberId, type Proposed } from '@balsa/raft'
 import {
   CallGuards,
   cancelled,
   cancelledUnknown,
   decodeSessionCommand,
+  Fifo,
   hasRule,
   MAX_CALL_BYTES,
+  messageOf,
   REPLICATE_TAG as TAG,
   type SessionCommand,
+  type SessionOutcome,
 } from '@balsa/raft/internal'
 import { type Executor, proposeCall, type Request, type Verdict } from './executor.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'

@@ -14,8 +14,8 @@
  * - A call that the leader's program may not run (routing.ts).
  */
 import { decodeValue } from '@balsa/node/internal'
-import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@balsa/raft'
-import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
+import { BalsaError, type MemberId } from '@balsa/raft'
+import { AWAITED_BY, ByteWriter, FAIL, messageOf, newStreamId, retryCall, type SessionCommand } from '@balsa/raft/internal'
 import { type CallEntry, writeRecord } from './entries.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'
 import { lackingMessage, type Migrator, type Step } from './migrator.js'

@@ -1,20 +1,18 @@
 import { outsideContext } from '@balsa/host/internal'
 import { decodeValue, encodeValue, encodeWith, requirePassable } from '@balsa/node/internal'
+import { BalsaError, type CallOptions, type Clock, formatId, type ReadOptions, type ReplicaStatus } from '@balsa/raft'
 import {
-  BalsaError,
-  type CallOptions,
   checkOptions,
-  type Clock,
-  formatId,
+  FAIL,
   offAbort,
   onAbort,
   type OptionKinds,
-  type ReadOptions,
-  type ReplicaStatus,
+  ProposalLine,
+  REPLICATE_TAG as TAG,
   retryCall,
+  RULE_VERSIONS,
   SessionProposer,
-} from '@balsa/raft'
-import { FAIL, ProposalLine, REPLICATE_TAG as TAG, RULE_VERSIONS } from '@balsa/raft/internal'
+} from '@balsa/raft/internal'
 import { Auditor } from './auditor.js'
 import { type Backup, backUpApplied, backUpWholeLog } from './backup-state.js'
 import { CommandMachine, type MachineHooks } from './command-machine.js'

@@ -5,7 +5,8 @@
  */
 import { outsideContext } from '@balsa/host/internal'
 import { cloneState, isObject, isRecord } from '@balsa/node/internal'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import type { CommandMachine } from './command-machine.js'
 import type { BatchRecord, Schema } from './entries.js'
 import { type Field, nameOf, nameOfField, objectAt, objectLacking } from './fields.js'

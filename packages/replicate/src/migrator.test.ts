@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ByteWriter } from '@balsa/raft'
+import { ByteWriter } from '@balsa/raft/internal'
 import { writeRecord } from './entries.js'
 import { encodeValue } from '../../node/src/replica/values.js'
 import { simulate } from './simulation/simulate.js'

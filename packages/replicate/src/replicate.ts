@@ -21,7 +21,8 @@ import {
   timingOf,
   withTimeout,
 } from '@balsa/node/internal'
-import { BalsaError, type CallOptions, checkOptions, DEFAULT_ELECTION_TIMEOUT_MS, type OptionKinds, type ReadOptions } from '@balsa/raft'
+import { BalsaError, type CallOptions, type ReadOptions } from '@balsa/raft'
+import { checkOptions, DEFAULT_ELECTION_TIMEOUT_MS, type OptionKinds } from '@balsa/raft/internal'
 import { stateSaverIn, saveState } from './backups.js'
 import { assemble, type CommandCalls, commandCalls, type Instance, type ReplicatedStatus } from './instance.js'
 import type { InstancePorts, InstanceReplica } from './member-context.js'

@@ -1,8 +1,8 @@
 /** Runs the members of a `testCluster` for `replicate`, each with the release of the program that was last deployed to it. */
 import { createHash } from 'node:crypto'
 import { cloneState, decodeValue, encodeWith, withTimeout } from '@balsa/node/internal'
-import { BalsaError, type CallOptions, checkOptions } from '@balsa/raft'
-import { FAIL, hasRule } from '@balsa/raft/internal'
+import { BalsaError, type CallOptions } from '@balsa/raft'
+import { checkOptions, FAIL, hasRule } from '@balsa/raft/internal'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
 import type { CommandMachine } from './command-machine.js'
 import { describeUnfit, migrationFor } from './field-guard.js'

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { TlsSource } from '@balsa/host'
+import type { TlsSource } from '@balsa/host/internal'
 
 /** Returns the path of a TLS test file in @balsa/host. */
 export const pemFile = (name: string): string => fileURLToPath(new URL(`../../host/src/testdata/tls/${name}`, import.meta.url))

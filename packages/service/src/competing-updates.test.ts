@@ -1,6 +1,6 @@
 /** Tests the reservations of busy keys from a store's call to the members and back. */
 import { Client } from '@balsa/client'
-import { type LocalChannel, LocalBackend, SessionStore, type SessionStoreOptions } from '@balsa/kv'
+import { type LocalChannel, LocalBackend, SessionStore, type SessionStoreOptions } from '@balsa/kv/internal'
 import { MAX_CLUSTER_VERSION, MAX_RESERVATION_MS, RESERVATIONS } from '@balsa/machine/internal'
 import { type BalsaError, crc32 } from '@balsa/raft'
 import { expect, it } from 'vitest'

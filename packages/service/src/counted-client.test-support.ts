@@ -1,5 +1,6 @@
 import { Client } from '@balsa/client'
-import { crc32, type Dialer } from '@balsa/raft'
+import { crc32 } from '@balsa/raft'
+import type { Dialer } from '@balsa/raft/internal'
 import type { ServiceCluster, TestMember } from './service-cluster.test-support.js'
 
 /** Creates a client that knows all members and contacts `first` first. `sent.bytes` counts the bytes that it sends. */

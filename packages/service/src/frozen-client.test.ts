@@ -1,7 +1,8 @@
 /** A client that was frozen for longer than its session lasts, while its connection died. */
 import { Client } from '@balsa/client'
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
-import { type Clock, crc32, type Dialer } from '@balsa/raft'
+import { type Clock, crc32 } from '@balsa/raft'
+import type { Dialer } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'
 

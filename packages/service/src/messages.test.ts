@@ -1,5 +1,6 @@
 /** Messages that are published together share log entries, and otherwise behave as puts of their own. */
-import { LocalBackend, type Store, type WatchEvent } from '@balsa/kv'
+import type { Store, WatchEvent } from '@balsa/kv'
+import { LocalBackend } from '@balsa/kv/internal'
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'

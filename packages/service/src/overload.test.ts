@@ -1,7 +1,9 @@
 /** Offers each kind of call at ten times its capacity, over a round trip of 40 ms. The rate of successes must not fall. */
-import { Client, type ClientOptions } from '@balsa/client'
+import { Client } from '@balsa/client'
+import type { ClientOptions } from '@balsa/client/internal'
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
-import { type BalsaError, type Clock, crc32, type Dialer } from '@balsa/raft'
+import { type BalsaError, type Clock, crc32 } from '@balsa/raft'
+import type { Dialer } from '@balsa/raft/internal'
 import { capacityOf, offer } from 'overload'
 import { holdSyncs } from 'virtual-cluster'
 import { expect, it } from 'vitest'

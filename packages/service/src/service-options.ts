@@ -1,5 +1,6 @@
 import type { CommandResult, KvAnswer, KvQuery, KvStateMachine, RetentionSetting } from '@balsa/machine/internal'
-import { type Clock, type Crc32, DEFAULT_ELECTION_TIMEOUT_MS, type Dialer, type MemberId, type Random, type Replica } from '@balsa/raft'
+import type { Clock, Crc32, MemberId, Random, Replica } from '@balsa/raft'
+import { DEFAULT_ELECTION_TIMEOUT_MS, type Dialer } from '@balsa/raft/internal'
 import type { ClientLimits } from './native/client-limits.js'
 import { anonymousOnly, type Authenticator } from './ports/authenticator.js'
 import { type Logger, SILENT_LOGGER } from './ports/logger.js'

@@ -1,8 +1,11 @@
 /** What waits without a deadline either keeps working, or says why it cannot. */
-import { Client, ServerConnection } from '@balsa/client'
-import { LocalBackend, SessionStore, type Store } from '@balsa/kv'
+import { Client } from '@balsa/client'
+import { ServerConnection } from '@balsa/client/internal'
+import type { Store } from '@balsa/kv'
+import { LocalBackend, SessionStore } from '@balsa/kv/internal'
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
-import { crc32, type Dialer } from '@balsa/raft'
+import { crc32 } from '@balsa/raft'
+import type { Dialer } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'
 

@@ -1,6 +1,5 @@
-import { ServerConnection } from '@balsa/client'
-import type { SessionStoreOptions } from '@balsa/kv'
-import { reportingTimeLeft } from '@balsa/kv/internal'
+import { ServerConnection } from '@balsa/client/internal'
+import { reportingTimeLeft, type SessionStoreOptions } from '@balsa/kv/internal'
 import type { KvQuery } from '@balsa/machine/internal'
 import { expect, it, vi } from 'vitest'
 import { ServiceCluster } from './service-cluster.test-support.js'

@@ -7,7 +7,8 @@
  */
 import { randomBytes } from 'node:crypto'
 import { outsideContext } from '@balsa/host/internal'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import type { Adapter } from 'socket.io-adapter'
 import { SocketListing } from '../legacy/socket-listing.js'
 import type { BeforeClose } from '../before-close.js'

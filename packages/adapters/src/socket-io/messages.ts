@@ -9,7 +9,8 @@
  * Messages extend the format of Socket.IO's `ClusterAdapter`, which 0.6.0 runs. That class awaits responses from every `uid` that it has
  * seen, except ANONYMOUS. So messages have that `uid`, and name their sender in `from`. Only a server's final response has its own `uid`.
  */
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import type { BroadcastFlags, BroadcastOptions } from 'socket.io-adapter'
 import { keyOf } from '../adapter-store.js'
 import { type ExactValue, pack, restoreExact, unpack } from '../binary-json.js'

@@ -1,6 +1,6 @@
-import { BalsaError } from '@balsa/raft'
-import { FLAG_NAMES, parseConfig } from '@balsa/server'
 import type { MemberStatus } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
+import { FLAG_NAMES, parseConfig } from '@balsa/server/internal'
 import { describe, expect, it } from 'vitest'
 import { fatalLine, readyLine } from './daemon.js'
 import { daemonHelp } from './help.js'

@@ -2,23 +2,20 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { isatty } from 'node:tty'
+import { NodeClock } from '@balsa/host'
+import { BalsaError } from '@balsa/raft'
+import { codeOf, messageOf } from '@balsa/raft/internal'
+import { formatId, type Logger, Member, VERSION } from '@balsa/server'
 import {
   createLogger,
+  type EmbeddingOptions,
   errorFields,
   escapeControl,
-  formatId,
-  type Logger,
-  Member,
   type MemberTls,
   openMemberTls,
   parseConfig,
   type ServerConfig,
-  VERSION,
-} from '@balsa/server'
-import { BalsaError, messageOf } from '@balsa/raft'
-import { codeOf } from '@balsa/raft/internal'
-import type { EmbeddingOptions } from '@balsa/server/internal'
-import { NodeClock } from '@balsa/host'
+} from '@balsa/server/internal'
 import { daemonHelp, daemonVersion } from './help.js'
 import { openLogTargets } from './log-output.js'
 import { startingPoint } from './starting-point.js'

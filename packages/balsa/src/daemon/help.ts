@@ -1,4 +1,5 @@
-import { describeFlags, ETCD_API_VERSION, VERSION } from '@balsa/server'
+import { VERSION } from '@balsa/server'
+import { describeFlags, ETCD_API_VERSION } from '@balsa/server/internal'
 
 /** Wraps to 80 columns, indented by six. */
 const indented = (text: string): string => text.replace(/(.{1,74})(?: +|$)/g, '      $1\n')

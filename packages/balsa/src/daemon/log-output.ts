@@ -1,7 +1,8 @@
 import { appendFileSync, closeSync, constants, openSync } from 'node:fs'
 import type { Writable } from 'node:stream'
-import { BalsaError, messageOf } from '@balsa/raft'
-import type { ServerConfig } from '@balsa/server'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
+import type { ServerConfig } from '@balsa/server/internal'
 import { LogRotator } from './log-rotator.js'
 
 /** The most log output to buffer for a slow reader. */

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { asTerm, DurableStorage, foundingConfiguration, MemoryFileSystem } from '@balsa/raft'
-import { parseConfig, type ServerConfig } from '@balsa/server'
+import { parseConfig, type ServerConfig } from '@balsa/server/internal'
 import { describe, expect, it } from 'vitest'
 import { temporaryDirectory } from '../../../node/src/local-cluster.test-support.js'
 import { startingPoint } from './starting-point.js'

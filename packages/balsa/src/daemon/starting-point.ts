@@ -1,11 +1,12 @@
 /** Decides from the flags of `balsad` whether the member bootstraps a cluster, joins one, or restarts. */
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32, NodeClock, NodeFileSystem, NodeRandom, parseAddress, type TlsOptions } from '@balsa/host'
+import { crc32, NodeClock, NodeFileSystem, NodeRandom, type TlsOptions } from '@balsa/host'
 import {
+  parseAddress,
   type Place,
-  PROBE_TIMEOUT_MS,
   planSearch,
+  PROBE_TIMEOUT_MS,
   probePeer,
   type Probes,
   retryAtClientPort,
@@ -13,9 +14,19 @@ import {
   tokenIdOf,
 } from '@balsa/host/internal'
 import { httpGet } from '@balsa/node/internal'
-import { asMemberId, BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
-import { type BootstrapOptions, type Discovery, entryOf, findStartingPoint, ownEntry, type PeerState } from '@balsa/raft/internal'
-import { drawId, formatId, type Logger, type ServerConfig } from '@balsa/server'
+import { asMemberId, BalsaError, type Clock, type FileSystem, type Identity } from '@balsa/raft'
+import {
+  type BootstrapOptions,
+  type Discovery,
+  entryOf,
+  findIdentity,
+  findStartingPoint,
+  messageOf,
+  ownEntry,
+  type PeerState,
+} from '@balsa/raft/internal'
+import { formatId, type Logger } from '@balsa/server'
+import { drawId, type ServerConfig } from '@balsa/server/internal'
 
 export interface StartingPointOptions extends Partial<Probes> {
   readonly logger: Pick<Logger, 'info' | 'warn'>

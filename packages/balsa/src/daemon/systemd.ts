@@ -1,7 +1,7 @@
 /** The readiness notification of a systemd unit with `Type=notify`; see sd_notify(3). */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { messageOf } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import type { Logger } from '@balsa/server'
 
 /** Tells systemd that the member is ready. Does nothing outside systemd, and never rejects. */

@@ -1,5 +1,6 @@
 import { constants } from 'node:buffer'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { checkJsonLines, type CheckResult, type Verdict } from '@balsa/sim/checker'
 import { inputText, sourceName } from '../input.js'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'

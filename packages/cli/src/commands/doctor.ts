@@ -1,4 +1,4 @@
-import { escapeControl } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import { checkCluster } from '../doctor/cluster.js'
 import { checkDirectory } from '../doctor/directory.js'
 import type { Finding } from '../doctor/finding.js'

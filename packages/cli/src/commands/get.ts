@@ -1,6 +1,6 @@
 import type { EntriesOptions, KeyValue, KeyValueStore, Selection } from '@balsa/kv'
 import type { ReadMode } from '@balsa/machine/internal'
-import { escapeControl } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import { displayLines, type Encoding, type EncodingFlags, encodingOf } from '../bytes.js'
 import { entryJson, entryLines, entryTable } from '../entries.js'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import type { Held, KeyValueStore } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { escapeControl } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import { exitCodeOfSignal, runGuarded, Signals } from '../guarded-process.js'
 import { EXIT, type Io } from '../io.js'
 import { type CommonFlags, commonOptions, readDuration } from '../options.js'

@@ -1,6 +1,6 @@
 import type { JobInfo } from '@balsa/kv'
 import { KeyPrefix, Layout, QueueManager, type QueueSummary, summarize, type Transact } from '@balsa/kv/internal'
-import { escapeControl } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { json, listing } from '../output.js'

@@ -1,8 +1,9 @@
-import { sameAddress } from '@balsa/host/internal'
 import type { Client, MembershipChanged } from '@balsa/client'
+import { sameAddress } from '@balsa/host/internal'
 import type { MemberDetail, MembersView } from '@balsa/kv'
 import { asMemberId, BalsaError, type Member, type MembershipChange } from '@balsa/raft'
-import { formatId, memberNameFault } from '@balsa/server'
+import { formatId } from '@balsa/server'
+import { memberNameFault } from '@balsa/server/internal'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import {
   DEFAULT_WAIT,

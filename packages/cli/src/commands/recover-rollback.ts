@@ -1,8 +1,9 @@
 /** `recover --accept-rollback`: prepares directories that were restored from volume snapshots. Each can be prepared on its own machine. */
 import { crc32, NodeFileSystem } from '@balsa/host'
-import { acceptRollback, readIdentity } from '@balsa/raft/internal'
 import { BalsaError } from '@balsa/raft'
-import { escapeControl, formatId } from '@balsa/server'
+import { acceptRollback, readIdentity } from '@balsa/raft/internal'
+import { formatId } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import { requireMember } from '../stopped-member.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
 import { commonOptions } from '../options.js'

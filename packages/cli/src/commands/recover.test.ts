@@ -1,6 +1,7 @@
 import { cp, mkdir, open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { formatId, Member, parseConfig } from '@balsa/server'
+import { formatId, Member } from '@balsa/server'
+import { parseConfig } from '@balsa/server/internal'
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { startingPoint } from '../../../balsa/src/daemon/starting-point.js'

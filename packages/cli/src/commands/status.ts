@@ -1,4 +1,4 @@
-import { escapeControl } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import pc from 'picocolors'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type EndpointReport, fetchCluster, warnings } from '../member-report.js'

@@ -1,5 +1,5 @@
 import type { EtcdClient } from '@balsa/client'
-import { toKeyRange } from '@balsa/kv'
+import { toKeyRange } from '@balsa/kv/internal'
 import { boundsOf, keyFromString, type KeyRange } from '@balsa/machine/internal'
 import { type Permission, Permission_Type } from '@balsa/proto/authpb'
 import { AuthService } from '@balsa/proto/etcdserverpb'

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import type { WatchEvent, WatchOptions } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { escapeControl } from '@balsa/server'
+import { escapeControl } from '@balsa/server/internal'
 import { displayBytes, type Encoding, type EncodingFlags, encodingOf, jsonBytes } from '../bytes.js'
 import { entryJson } from '../entries.js'
 import { notStarted } from '../guarded-process.js'

@@ -8,8 +8,9 @@ import {
   type PutResult,
   type Selection,
 } from '@balsa/kv'
-import { BalsaError, messageOf } from '@balsa/raft'
-import { escapeControl } from '@balsa/server'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
+import { escapeControl } from '@balsa/server/internal'
 import { type Encoding, type EncodingFlags, encodingOf, readValue } from '../bytes.js'
 import { entryJson, entryLines } from '../entries.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'

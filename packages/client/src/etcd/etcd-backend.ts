@@ -7,7 +7,7 @@ import type {
   StoreRequest,
   WatchAttempt,
   WatchHandlers,
-} from '@balsa/kv'
+} from '@balsa/kv/internal'
 import { type Command, decodeCommand, type WatchRequest } from '@balsa/machine/internal'
 import { ClusterService } from '@balsa/proto/etcdserverpb'
 import { BalsaError, type Clock } from '@balsa/raft'

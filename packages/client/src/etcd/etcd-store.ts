@@ -1,4 +1,5 @@
-import { type CallOptions, SessionStore, type SessionStoreOptions } from '@balsa/kv'
+import type { CallOptions } from '@balsa/kv'
+import { SessionStore, type SessionStoreOptions } from '@balsa/kv/internal'
 import { guardedBy } from '@balsa/raft/internal'
 import type { GrpcChannelOptions } from '../grpc/grpc-channel.js'
 import { EtcdBackend } from './etcd-backend.js'

@@ -1,4 +1,4 @@
-import { restOf, type StoreAnswer } from '@balsa/kv'
+import { restOf, type StoreAnswer } from '@balsa/kv/internal'
 import {
   type ClientQuery,
   type ClientQueryAnswer,

@@ -1,4 +1,4 @@
-import type { Attempt, AttemptHandlers, StoreAnswer } from '@balsa/kv'
+import type { Attempt, AttemptHandlers, StoreAnswer } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import type { GrpcChannel } from '../grpc/grpc-channel.js'
 import type { HeaderFields } from '../grpc/http2.js'

@@ -1,4 +1,5 @@
-import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { offAbort, onAbort } from '@balsa/raft/internal'
 import type { GrpcChannel } from '../grpc/grpc-channel.js'
 import { attemptUnary, type RpcMethod, type UnaryAttempt } from './unary.js'
 

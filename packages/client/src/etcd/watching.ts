@@ -1,4 +1,4 @@
-import type { WatchAttempt, WatchHandlers } from '@balsa/kv'
+import type { WatchAttempt, WatchHandlers } from '@balsa/kv/internal'
 import { deliveredBytes, refusalError, type StoreEvent, type WatchRequest } from '@balsa/machine/internal'
 import {
   decodeWatchResponse,

@@ -1,5 +1,5 @@
 /** Checks that a server continues the history that the client has seen. The etcd API offers a cluster id and revisions, but no epochs. */
-import type { BackendListener, StoreAnswer, StoreRequest } from '@balsa/kv'
+import type { BackendListener, StoreAnswer, StoreRequest } from '@balsa/kv/internal'
 import type { WatchedEvents, WatchRequest } from '@balsa/machine/internal'
 import { KVService, type ResponseHeader } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'

@@ -1,4 +1,5 @@
-import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 
 export interface HistoryGateOptions {
   readonly endpoint: string

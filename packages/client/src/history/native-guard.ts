@@ -1,5 +1,5 @@
 /** Checks, over the native protocol, that a server continues the history that the client has seen. */
-import type { StoreAnswer, StoreRequest } from '@balsa/kv'
+import type { StoreAnswer, StoreRequest } from '@balsa/kv/internal'
 import {
   type ClientQuery,
   type ClientQueryAnswer,

@@ -1,4 +1,4 @@
-import type { StoreAnswer, StoreRequest } from '@balsa/kv'
+import type { StoreAnswer, StoreRequest } from '@balsa/kv/internal'
 import {
   decodeCommand,
   type EpochId,

@@ -1,5 +1,10 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { changes } from '../admin.js'
-export { backendOptions } from '../client.js'
 export { clientMetrics, STATUS_DEADLINE_MS } from '../client-metrics.js'
+export { backendOptions, type ClientOptions } from '../client.js'
 export { ClusterBackend } from '../cluster-backend.js'
+export { ServerConnection } from '../connection.js'
+export { snapshotBytes } from '../etcd/snapshot.js'
+export type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '../grpc/http2.js'
+export { LeaderFinder } from '../leader-finder.js'
+export { type Comparison, Migration, type MigrationOptions, type MigrationProgress } from '../migration/migration.js'

@@ -1,5 +1,5 @@
 /** Reads a key space page by page, at one revision. */
-import { restOf } from '@balsa/kv'
+import { restOf } from '@balsa/kv/internal'
 import { compareBytes, type KeyRange } from '@balsa/machine/internal'
 import { KVService, type RangeResponse } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'

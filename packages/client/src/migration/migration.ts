@@ -3,7 +3,7 @@
  * their mod revisions, then follows the source's changes for as long as required, and finally compares both clusters key by key at fixed
  * revisions.
  */
-import { prefixRange } from '@balsa/kv'
+import { prefixRange } from '@balsa/kv/internal'
 import { bytesEqual, compareBytes, type KeyRange } from '@balsa/machine/internal'
 import { KVService, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'

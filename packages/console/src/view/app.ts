@@ -1,6 +1,6 @@
 /** The console's entry point: the header, the screens and the polling loop. */
-import { messageOf } from '@balsa/raft'
-import type { ClusterReport } from '@balsa/server'
+import { messageOf } from '@balsa/raft/internal'
+import type { ClusterReport } from '@balsa/server/internal'
 import { addressOf, readAddress } from '../address.js'
 import { roleOf } from '../cluster.js'
 import { Commands } from '../commands.js'

@@ -1,5 +1,5 @@
 /** The cluster screen: each member's role, health and log position, and how many failures the cluster can tolerate. */
-import type { ClusterReport, MemberReport } from '@balsa/server'
+import type { ClusterReport, MemberReport } from '@balsa/server/internal'
 import { alarmTexts, healthOf, lagOf, type LogScale, logScale, placeOn, quorumVerdict, roleOf, summaryOf } from '../cluster.js'
 import { formatBytes, formatCount } from '../format.js'
 import type { Context, Screen, Seen } from './context.js'

@@ -1,4 +1,4 @@
-import type { ClusterReport } from '@balsa/server'
+import type { ClusterReport } from '@balsa/server/internal'
 import type { Commands } from '../commands.js'
 import type { Gateway } from '../gateway.js'
 import type { Samples } from '../samples.js'

@@ -7,7 +7,7 @@
  *     G.staged     the manifest of a received state that is not in use yet
  *     G.tmp        a manifest that is being written
  */
-import { quarantine } from '@balsa/raft'
+import { quarantine } from '@balsa/raft/internal'
 import { type Context, corrupt, type EngineFiles, hasCode } from '../context.js'
 import { byAge, emptyManifest, hasIntactRoot, MANIFEST, type Manifest, readManifest, writeManifest } from './manifest.js'
 import { segmentName } from './segment.js'

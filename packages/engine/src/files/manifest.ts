@@ -9,7 +9,8 @@
  * The generation is in the name of every segment. A state that replaces this one is built beside it, under a higher generation.
  */
 import { bytesEqual, keyFromString, newerVersion, TABLES } from '@balsa/machine/internal'
-import { type BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
+import type { BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import { type Context, corrupt, hasCode } from '../context.js'
 import { type Roots, readLink, writeLink } from '../tree/node.js'
 import { setU32, u32At } from './pointer.js'

@@ -1,4 +1,5 @@
-import { type FileHandle, invariant } from '@balsa/raft'
+import type { FileHandle } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { type Context, corrupt, hasCode } from '../context.js'
 import { copy } from './pointer.js'
 

@@ -7,7 +7,8 @@
  *
  * A manifest is appended only once it is durable as `MANIFEST`, so a newer manifest in a spare file proves that `MANIFEST` is stale.
  */
-import { type FileHandle, ByteWriter } from '@balsa/raft'
+import type { FileHandle } from '@balsa/raft'
+import { ByteWriter } from '@balsa/raft/internal'
 import { type Context, hasCode } from '../context.js'
 import { decodeManifest, type Manifest } from './manifest.js'
 import { u32At } from './pointer.js'

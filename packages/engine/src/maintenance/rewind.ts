@@ -1,7 +1,7 @@
 /** Rewinds a stopped member's tables to an intact checkpoint. No write is lost, because the member replays its log on startup. */
 import { KvStateMachine } from '@balsa/machine/internal'
-import { asIndex, type AppliedCommand, type StoreOptions, surveyStore } from '@balsa/raft'
-import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
+import { asIndex, type AppliedCommand } from '@balsa/raft'
+import { commandsAfter, nullIfDamaged, type StoreOptions, surveyStore } from '@balsa/raft/internal'
 import type { EngineFiles } from '../context.js'
 import { Engine } from '../engine.js'
 import type { Manifest } from '../files/manifest.js'

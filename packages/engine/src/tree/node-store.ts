@@ -1,5 +1,5 @@
 import type { Steps } from '@balsa/machine/internal'
-import { ByteWriter } from '@balsa/raft'
+import { ByteWriter } from '@balsa/raft/internal'
 import { corrupt, type EngineLimits, hasCode } from '../context.js'
 import type { SegmentSet } from '../files/segment-set.js'
 import { Leaf } from './leaf.js'

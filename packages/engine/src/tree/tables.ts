@@ -7,7 +7,7 @@ import {
   type Table,
   type WriteBatch,
 } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { copy } from '../files/pointer.js'
 import {
   copyCell,

@@ -4,8 +4,8 @@
  */
 import { closeSync, constants, fchmodSync, fstatSync, openSync, promises, type Stats } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { BalsaError, messageOf, shellWord } from '@balsa/raft'
-import { codeOf } from '@balsa/raft/internal'
+import { BalsaError } from '@balsa/raft'
+import { codeOf, messageOf, shellWord } from '@balsa/raft/internal'
 import { denialError, isDenial, isPermitted, isRestricted, notPermitted, requireNetwork } from '../runtime/permissions.js'
 import { BLOCKING_CALLS } from './file-calls.js'
 import { isClaim } from './lock-claim.js'

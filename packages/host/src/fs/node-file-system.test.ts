@@ -2,17 +2,9 @@ import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  asIndex,
-  asMemberId,
-  asTerm,
-  DurableStorage,
-  type DurableStorageOptions,
-  type Entry,
-  EntryType,
-  foundingConfiguration,
-} from '@balsa/raft'
+import { asIndex, asMemberId, asTerm, DurableStorage, type DurableStorageOptions, foundingConfiguration } from '@balsa/raft'
 import { type FileSystemFixture, fileSystemConformance } from '@balsa/raft/conformance'
+import { type Entry, EntryType } from '@balsa/raft/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { crc32 } from '../runtime/crc32.js'
 import { fileError, NodeFileSystem } from './node-file-system.js'

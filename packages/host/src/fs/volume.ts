@@ -1,7 +1,8 @@
 /** Tells a volume from storage that ends with its container. */
 import { closeSync, existsSync, fstatSync, openSync, statfsSync } from 'node:fs'
 import { dirname, parse, resolve } from 'node:path'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { readFile } from './without-pool.js'
 
 /** The types that Linux reports for tmpfs and ramfs. */

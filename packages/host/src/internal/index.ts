@@ -1,30 +1,61 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
-export { type PeerAccess, PROBE_TIMEOUT_MS, probePeer, type Probes, probesOn } from '../member/peer-probes.js'
-export { retryAtClientPort } from '../legacy/client-port-probe.js'
-export { holdFile } from '../member/held-file.js'
-export { nodePorts } from '../member/node-ports.js'
-export { type MemberTransport, networkOf } from '../member/network.js'
-export { aloneAfterMs } from '../member/own-directory.js'
-export { type Place, planSearch } from '../member/place.js'
-export { type MemberPlan, type NodePorts, openMember } from '../member/open-member.js'
-export { hasRoomForThread, SMALL_CODE_RANGE_MB } from '../runtime/address-space.js'
-export { isWorkingDirectoryGone, withoutPreloads } from '../runtime/worker-options.js'
-export { DiskBackend } from '../storage/disk-backend.js'
-export { rewindTables } from '../storage/rewind.js'
-export { dropDamagedHistory, withEarlierCheckpoints, withSalvage } from '../storage/salvage.js'
-export { quarantineTables } from '../storage/tables-directory.js'
-export { canonicalHost, sameAddress } from '../net/same-address.js'
-export { expiryNotice, watchExpiry } from '../tls/expiry.js'
-export { acceptSameNameCas, isCertificateFailure } from '../tls/tls-sockets.js'
-export { mayStartWorkers, notPermitted, requireNetwork } from '../runtime/permissions.js'
-export { bindContext, boundLogger, inSingleContext, outsideContext } from '../runtime/async-context.js'
-export { tablesPath } from '../storage/engine-files.js'
-export { bindOptions, guardMethods, openGuarded } from '../runtime/context-boundary.js'
-export { OtherTokenError, pskClientConnect } from '../net/peer-psk.js'
-export { observeRejection } from '../net/socket-failure.js'
-export type { Connect } from '../net/sockets.js'
-export { DEFAULT_CLUSTER_TOKEN, tokenIdOf } from '../net/cluster-token.js'
+export { isVolumeEntry } from '../fs/directory-access.js'
 export { whenUnlocked } from '../fs/directory-wait.js'
+export { freeDiskBytes } from '../fs/disk-space.js'
 export { describeProcess } from '../fs/pid-namespace.js'
 export { type SocketEntry, SocketsDirectory, withNamespace } from '../fs/sockets-directory.js'
+export { decodeText, readLines, readText, readTextFile, readTextFileSync } from '../fs/text-input.js'
 export { requireVolume } from '../fs/volume.js'
+export { retryAtClientPort } from '../legacy/client-port-probe.js'
+export { holdFile } from '../member/held-file.js'
+export { type MemberTransport, networkOf } from '../member/network.js'
+export { nodePorts } from '../member/node-ports.js'
+export { type MemberPlan, type NodePorts, openMember } from '../member/open-member.js'
+export { aloneAfterMs } from '../member/own-directory.js'
+export { type PeerAccess, PROBE_TIMEOUT_MS, probePeer, type Probes, probesOn } from '../member/peer-probes.js'
+export { type Place, planSearch } from '../member/place.js'
+export {
+  formatAddress,
+  type HostPort,
+  isLocalHost,
+  isLocalListener,
+  type ListenAddress,
+  type Listener,
+  parseAddress,
+  preferredAddresses,
+} from '../net/address.js'
+export { DEFAULT_CLUSTER_TOKEN, tokenIdOf } from '../net/cluster-token.js'
+export { DEFAULT_LIMITS, type TransportEvent } from '../net/peer-context.js'
+export { PeerPort } from '../net/peer-port.js'
+export { OtherTokenError, pskClientConnect, pskPeerSockets, requireSecret } from '../net/peer-psk.js'
+export type { PeerSockets } from '../net/peer-sockets.js'
+export { canonicalHost, sameAddress } from '../net/same-address.js'
+export { observeRejection, socketFailure } from '../net/socket-failure.js'
+export { type Connect, listenAt, SOCKET_OPTIONS } from '../net/sockets.js'
+export { TcpDialer } from '../net/tcp-dialer.js'
+export type { TcpTransportOptions } from '../net/tcp-transport.js'
+export { hasRoomForThread, SMALL_CODE_RANGE_MB } from '../runtime/address-space.js'
+export { bindContext, boundLogger, inSingleContext, outsideContext } from '../runtime/async-context.js'
+export { bindOptions, guardMethods, openGuarded } from '../runtime/context-boundary.js'
+export { mayStartWorkers, notPermitted, requireNetwork } from '../runtime/permissions.js'
+export { isWorkingDirectoryGone, withoutPreloads } from '../runtime/worker-options.js'
+export { DiskBackend } from '../storage/disk-backend.js'
+export { tablesPath } from '../storage/engine-files.js'
+export { rewindTables } from '../storage/rewind.js'
+export { dropDamagedHistory, withEarlierCheckpoints, withSalvage } from '../storage/salvage.js'
+export { openTables, quarantineTables, type VerifyOptions, verifyTables } from '../storage/tables-directory.js'
+export { ValuePatcher } from '../storage/value-patcher.js'
+export { expiryNotice, watchExpiry } from '../tls/expiry.js'
+export { normalizePem, pemFault, type PemKind, readPemFile, readTlsFile } from '../tls/pem.js'
+export { type TlsFileNames, TlsFiles, type TlsPolicy, type TlsSource } from '../tls/tls-files.js'
+export { certificateFault, requireTls, secureContextOptions } from '../tls/tls-options.js'
+export {
+  acceptSameNameCas,
+  certificateNameOf,
+  createTlsServer,
+  dialerFor,
+  isCertificateFailure,
+  onHandshakeFailure,
+  tlsPeerSockets,
+} from '../tls/tls-sockets.js'
+export { ensureSelfSigned } from '../tls/x509.js'

@@ -1,4 +1,5 @@
-import { type FileHandle, type FileSystem, invariant } from '@balsa/raft'
+import type { FileHandle, FileSystem } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { thenClose } from '../storage/then-close.js'
 

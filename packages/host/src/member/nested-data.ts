@@ -1,7 +1,7 @@
 /** Notices a `dataDir` that has moved into or out of a subdirectory, as from `./data` to `./data/w0`, and so left its data behind. */
 import { readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { findIdentity } from '@balsa/raft'
+import { findIdentity } from '@balsa/raft/internal'
 import { nodePorts } from './node-ports.js'
 
 /** Warns if `directory` is new, and a directory above it or directly in it belongs to a member. */

@@ -1,5 +1,6 @@
 /** What a member learns from its data directory before it starts. */
-import type { Configuration, IncarnationTable, Storage } from '@balsa/raft'
+import type { Configuration, Storage } from '@balsa/raft'
+import type { IncarnationTable } from '@balsa/raft/internal'
 import { isLocalHost, parseAddress } from '../net/address.js'
 import { DEFAULT_LIMITS } from '../net/peer-context.js'
 

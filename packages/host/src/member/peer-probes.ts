@@ -12,8 +12,8 @@
  * by a member that states no cluster token and by releases up to 0.5.0, and `processId` by releases up to 0.6.0.
  */
 import type { Socket } from 'node:net'
-import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
-import { type ClusterView, codeOf, type ListedMember, type PeerState } from '@balsa/raft/internal'
+import { asMemberId, formatId } from '@balsa/raft'
+import { type ClusterView, codeOf, fromPublicId, type ListedMember, messageOf, type PeerState } from '@balsa/raft/internal'
 import type { Listener } from '../net/address.js'
 import type { PeerPort } from '../net/peer-port.js'
 import { listenAt } from '../net/sockets.js'

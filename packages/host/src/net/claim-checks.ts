@@ -1,5 +1,5 @@
-import { formatId, type MemberId, type PeerHello, type PeerRefusal } from '@balsa/raft'
-import { Claimants, type ClaimVerdict, type PeerState } from '@balsa/raft/internal'
+import { formatId, type MemberId } from '@balsa/raft'
+import { Claimants, type ClaimVerdict, type PeerHello, type PeerRefusal, type PeerState } from '@balsa/raft/internal'
 
 export interface ClaimCheckOptions {
   /** A hash of the cluster token that this member states. A peer that states another must respond to `probe` at its configured address. */

@@ -1,6 +1,7 @@
 /** Tests the peer port's handshake and framing against hostile and broken peers, over real sockets. */
 import { crc32 } from 'node:zlib'
-import { asMemberId, decodePeerHandshake, encodeFrame, encodeHello, encodeRefusal, encodeWelcome, PEER_MAGIC, PeerFrame } from '@balsa/raft'
+import { asMemberId } from '@balsa/raft'
+import { decodePeerHandshake, encodeFrame, encodeHello, encodeRefusal, encodeWelcome, PEER_MAGIC, PeerFrame } from '@balsa/raft/internal'
 import fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { TcpTransportLimits } from './peer-context.js'

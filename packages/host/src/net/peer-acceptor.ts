@@ -1,26 +1,24 @@
 import type { Socket } from 'node:net'
+import { BalsaError, formatId, type Lane, type MemberId, type Timer } from '@balsa/raft'
 import {
-  BalsaError,
   commonVersion,
   decodePeerHandshake,
+  encodeDialRequest,
   encodeFrame,
   encodeRefusal,
   encodeWelcome,
-  formatId,
   FRAME_HEADER_BYTES,
   FrameDecoder,
-  type Lane,
-  type MemberId,
+  hasRule,
+  mayRequestDial,
   messageOf,
   PEER_MAGIC,
   PeerFrame,
   type PeerHello,
   type PeerRefusal,
   type RefusalCode,
-  type Timer,
   writeFrame,
-} from '@balsa/raft'
-import { encodeDialRequest, hasRule, mayRequestDial } from '@balsa/raft/internal'
+} from '@balsa/raft/internal'
 import { takeFrames, writer } from './frame-buffer.js'
 import type { PeerContext } from './peer-context.js'
 

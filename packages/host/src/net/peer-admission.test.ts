@@ -1,16 +1,8 @@
 /** Tests which peers are admitted, and how moved members are found, over real sockets. */
 import type { Socket } from 'node:net'
 import { crc32 } from 'node:zlib'
-import {
-  decodePeerHandshake,
-  encodeFrame,
-  encodeRefusal,
-  encodeWelcome,
-  ManualClock,
-  type Member,
-  PEER_MAGIC,
-  PeerFrame,
-} from '@balsa/raft'
+import { ManualClock, type Member } from '@balsa/raft'
+import { decodePeerHandshake, encodeFrame, encodeRefusal, encodeWelcome, PEER_MAGIC, PeerFrame } from '@balsa/raft/internal'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { PeerMemory } from './peer-context.js'
 import { CLUSTER, goodHello, helloBytes, member, type Node, one, RawClient, TestBench, three, two, until } from './tcp.test-support.js'

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
-import type { BalsaError, Clock, Crc32, Identity, IncarnationTable, Lane, MemberId, Random, VersionRange } from '@balsa/raft'
+import type { BalsaError, Clock, Crc32, Identity, Lane, MemberId, Random, VersionRange } from '@balsa/raft'
+import type { IncarnationTable } from '@balsa/raft/internal'
 import type { PeerSockets } from './peer-sockets.js'
 import type { Resolver } from './resolver.js'
 

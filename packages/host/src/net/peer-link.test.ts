@@ -1,6 +1,7 @@
 import { Socket } from 'node:net'
 import { crc32 } from 'node:zlib'
-import { encodeFrame, encodeRefusal, encodeWelcome, FrameDecoder, ManualClock, PEER_MAGIC, PeerFrame, SeededRandom } from '@balsa/raft'
+import { ManualClock, SeededRandom } from '@balsa/raft'
+import { encodeFrame, encodeRefusal, encodeWelcome, FrameDecoder, PEER_MAGIC, PeerFrame } from '@balsa/raft/internal'
 import { afterEach, describe, expect, it } from 'vitest'
 import { DEFAULT_LIMITS, type TransportEvent } from './peer-context.js'
 import { PLAIN_SOCKETS } from './peer-sockets.js'

@@ -1,16 +1,15 @@
 import type { Socket } from 'node:net'
+import { BalsaError, formatId, type Lane, type MemberId, type Timer } from '@balsa/raft'
 import {
-  BalsaError,
   commonVersion,
+  decodeDialRequest,
   decodePeerHandshake,
   encodeFrame,
   encodeHello,
-  formatId,
   FRAME_HEADER_BYTES,
   FrameDecoder,
   frameHead,
-  type Lane,
-  type MemberId,
+  mayRequestDial,
   messageOf,
   PEER_MAGIC,
   PeerFrame,
@@ -18,10 +17,8 @@ import {
   type PeerWelcome,
   refusalError,
   reuseMessage,
-  type Timer,
   writeFrame,
-} from '@balsa/raft'
-import { decodeDialRequest, mayRequestDial } from '@balsa/raft/internal'
+} from '@balsa/raft/internal'
 import { type HostPort, parseAddress } from './address.js'
 import { takeFrames, writer } from './frame-buffer.js'
 import { FRAME_OVERHEAD_BYTES, MessageQueue } from './message-queue.js'

@@ -9,7 +9,8 @@
  */
 import { createServer as createHttpServer, get, type IncomingMessage } from 'node:http'
 import type { Server, Socket } from 'node:net'
-import { type Clock, messageOf } from '@balsa/raft'
+import type { Clock } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { readText } from '../fs/text-input.js'
 import { formatAddress, isLocalListener, type Listener, parseAddress } from './address.js'
 import { DEFAULT_LIMITS } from './peer-context.js'

@@ -1,7 +1,8 @@
 /** Tests which connection a response takes. The test plays the leader, member two, on raw sockets. */
 import type { Socket } from 'node:net'
 import { crc32 } from 'node:zlib'
-import { encodeFrame, FrameDecoder, ManualClock, PeerFrame } from '@balsa/raft'
+import { ManualClock } from '@balsa/raft'
+import { encodeFrame, FrameDecoder, PeerFrame } from '@balsa/raft/internal'
 import { afterEach, expect, it } from 'vitest'
 import { goodHello, helloBytes, member, one, RawClient, TestBench, two, until } from './tcp.test-support.js'
 

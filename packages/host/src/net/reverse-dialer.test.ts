@@ -1,5 +1,5 @@
 /** Tests pairs of members in which only the first can dial the second. */
-import { LANES } from '@balsa/raft'
+import { LANES } from '@balsa/raft/internal'
 import { pickPort } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
 import { socketsAs } from '../tls/tls.test-support.js'

@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net'
-import { encodeFrame, PEER_MAGIC, type PeerHello } from '@balsa/raft'
-import { encodeReverseHello } from '@balsa/raft/internal'
+import { encodeFrame, encodeReverseHello, PEER_MAGIC, type PeerHello } from '@balsa/raft/internal'
 import type { PeerContext } from './peer-context.js'
 import type { ConnectTarget } from './sockets.js'
 

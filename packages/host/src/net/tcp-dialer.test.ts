@@ -1,5 +1,5 @@
 import { Socket } from 'node:net'
-import type { Connection } from '@balsa/raft'
+import type { Connection } from '@balsa/raft/internal'
 import { afterEach, describe, expect, it } from 'vitest'
 import { CountingClock, openSockets, TestBench, until } from './tcp.test-support.js'
 import { Resolver } from './resolver.js'

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
-import { BalsaError, type Clock, type Connection, type ConnectionHandlers, type Dialer, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import type { Connection, ConnectionHandlers, Dialer } from '@balsa/raft/internal'
 import { formatAddress, type HostPort, parseAddress } from './address.js'
 import { Resolver } from './resolver.js'
 import { observeRejection, socketFailure } from './socket-failure.js'

@@ -6,17 +6,14 @@ import {
   formatId,
   type Identity,
   type Lane,
-  LANES,
   type Member,
   type MemberId,
-  PEER_PROTOCOL,
-  type PeerHello,
-  type PeerRefusal,
   type Random,
   type Transport,
   type TransportHandlers,
   type VersionRange,
 } from '@balsa/raft'
+import { LANES, PEER_PROTOCOL, type PeerHello, type PeerRefusal } from '@balsa/raft/internal'
 import { formatAddress, type HostPort, parseAddress } from './address.js'
 import { type ClaimCheckOptions, ClaimChecks } from './claim-checks.js'
 import { OpenConnections } from './open-connections.js'

@@ -4,20 +4,22 @@ import { crc32 } from 'node:zlib'
 import {
   asMemberId,
   type Clock,
+  type Lane,
+  type Member,
+  type MemberId,
+  SeededRandom,
+  type Timer,
+  type TransportHandlers,
+} from '@balsa/raft'
+import {
   decodePeerHandshake,
   encodeFrame,
   encodeHello,
   encodeWelcome,
   FrameDecoder,
-  type Lane,
-  type Member,
-  type MemberId,
   PEER_MAGIC,
   type PeerHello,
-  SeededRandom,
-  type Timer,
-  type TransportHandlers,
-} from '@balsa/raft'
+} from '@balsa/raft/internal'
 import { pickPort } from 'test-ports'
 import { parseAddress } from './address.js'
 import type { TcpTransportLimits, TransportEvent } from './peer-context.js'

@@ -1,7 +1,7 @@
 /** Rewinds a stopped member's tables to an intact checkpoint. No write is lost, because the member replays its log on startup. */
 import { type EngineFiles, findRewind, type Rewind, rewind } from '@balsa/engine/internal'
-import type { FileSystem, StoreOptions } from '@balsa/raft'
-import { nullIfDamaged } from '@balsa/raft/internal'
+import type { FileSystem } from '@balsa/raft'
+import { nullIfDamaged, type StoreOptions } from '@balsa/raft/internal'
 import { openUnconverted } from '../legacy/conversion.js'
 import { tablesIn } from './engine-files.js'
 

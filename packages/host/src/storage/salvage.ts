@@ -1,8 +1,8 @@
 /** Recovers what is still readable from a stopped member's corrupt tables. The rules are in machine/salvage. */
 import { Engine, type EngineFiles, firstIntact, listCheckpoints, sampleOf, StoredState } from '@balsa/engine/internal'
 import { Salvage } from '@balsa/machine/internal'
-import { type FileSystem, isDamage } from '@balsa/raft'
-import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
+import type { FileSystem } from '@balsa/raft'
+import { commandsAfter, isDamage, nullIfDamaged } from '@balsa/raft/internal'
 import { openUnconverted } from '../legacy/conversion.js'
 import { tablesIn } from './engine-files.js'
 import { planRewind } from './rewind.js'

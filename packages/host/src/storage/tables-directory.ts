@@ -1,6 +1,7 @@
 import { quarantineFiles, StoredState } from '@balsa/engine/internal'
 import { storedClusterVersion } from '@balsa/machine/internal'
-import { type FileSystem, removeQuarantined } from '@balsa/raft'
+import type { FileSystem } from '@balsa/raft'
+import { removeQuarantined } from '@balsa/raft/internal'
 import type { DataDirectory } from '../fs/data-directory.js'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { DiskBackend } from './disk-backend.js'

@@ -7,8 +7,7 @@
  */
 import { type EngineFiles, EnginePatcher, writeName } from '@balsa/engine/internal'
 import { type ByteString, type Table, TABLES } from '@balsa/machine/internal'
-import { ByteReader, ByteWriter, type StateDamage, type StatePatcher } from '@balsa/raft'
-import { nullIfDamaged } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, nullIfDamaged, type StateDamage, type StatePatcher } from '@balsa/raft/internal'
 import { openUnconverted } from '../legacy/conversion.js'
 import { tablesIn } from './engine-files.js'
 import { CHECKSUM_BYTES, fnv1a, murmur3, withChecksum } from '../legacy/lmdb/checksum.js'

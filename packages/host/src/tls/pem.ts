@@ -1,6 +1,7 @@
 /** Reads PEM as users save it. OpenSSL silently skips blocks that it cannot parse, so it is given only checked, normalized text. */
 import { X509Certificate } from 'node:crypto'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { readFile } from '../fs/without-pool.js'
 import { decodeText } from '../fs/text-input.js'
 

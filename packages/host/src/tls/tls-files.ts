@@ -1,5 +1,6 @@
 import { createSecureContext } from 'node:tls'
-import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { stat } from '../fs/without-pool.js'
 import { readPemFile } from './pem.js'
 import { readRevokedSerials } from './revocation-list.js'

@@ -8,7 +8,8 @@ import {
   type Server as TlsServer,
   type TLSSocket,
 } from 'node:tls'
-import { type Clock, messageOf } from '@balsa/raft'
+import type { Clock } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import type { PeerSockets } from '../net/peer-sockets.js'
 import { socketFailure } from '../net/socket-failure.js'
 import { type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'

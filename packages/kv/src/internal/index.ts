@@ -1,15 +1,31 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
-export { CachingBackend } from '../store/caching-backend.js'
-export { needsQuorum, StallWarning } from '../store/stall-warning.js'
+export type {
+  Attempt,
+  AttemptHandlers,
+  BackendListener,
+  ImmediateQuery,
+  StoreAnswer,
+  StoreBackend,
+  StoreRequest,
+  WatchAttempt,
+  WatchHandlers,
+} from '../api/calls/backend.js'
 export { reportingTimeLeft } from '../api/calls/get-batcher.js'
+export { prefixRange, restOf, toKeyRange } from '../api/calls/selection.js'
+export { toTxn } from '../api/calls/transactions.js'
 export { MAX_WATCHES } from '../api/calls/watch-limit.js'
-export { adapterLinkOf, type CloseTask, type StoreTiming } from '../store/adapter-link.js'
-export type { Calendar, JobPorts } from '../libraries/jobs/types.js'
-export { toKeyRange } from '../api/calls/selection.js'
 export { CHANNEL_PREFIX } from '../api/views/internal-keys.js'
-export { AS_MESSAGE } from '../libraries/channels/channel.js'
 export { KeyPrefix } from '../api/views/key-prefix.js'
+export { dailyCallConformance } from '../conformance/convenience-calls.js'
+export { storeConformance } from '../conformance/key-value-store.js'
+export { AS_MESSAGE } from '../libraries/channels/channel.js'
 export { CRON_PREFIX, Layout } from '../libraries/jobs/layout.js'
 export { QueueManager, type QueueSummary, summarize, type Transact } from '../libraries/jobs/manage.js'
 export { type JobTotals, jobTotals } from '../libraries/jobs/totals.js'
-export type { ImmediateQuery } from '../api/calls/backend.js'
+export type { Calendar, JobPorts } from '../libraries/jobs/types.js'
+export { adapterLinkOf, type CloseTask, type StoreTiming } from '../store/adapter-link.js'
+export { CachingBackend } from '../store/caching-backend.js'
+export { DirectChannel, type EmbeddedReplica, EmbeddedStore } from '../store/embedded-store.js'
+export { LocalBackend, type LocalChannel, type LocalMember } from '../store/local-backend.js'
+export { SessionStore, type SessionStoreOptions } from '../store/session-store.js'
+export { needsQuorum, StallWarning } from '../store/stall-warning.js'

@@ -1,4 +1,5 @@
-import { type AppliedCommand, asIndex, asTerm, ByteWriter } from '@balsa/raft'
+import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
+import { ByteWriter } from '@balsa/raft/internal'
 import { describe, expect, it, vi } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { type Command, encodeCommand } from '../model/command.js'

@@ -1,4 +1,4 @@
-import { invariant } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import {
   type BackendSnapshot,
   type CountedKeys,

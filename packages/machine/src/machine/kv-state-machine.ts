@@ -1,5 +1,5 @@
-import { type AppliedCommand, type BalsaError, type Clock, type DurableState, invariant, type StateMachine } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import type { AppliedCommand, BalsaError, Clock, DurableState, StateMachine } from '@balsa/raft'
+import { hasRule, invariant } from '@balsa/raft/internal'
 import { Guard } from '../auth/guard.js'
 import type { Backend, BackendDisk, WriteBatch } from '../backend/backend.js'
 import { MemoryBackend } from '../backend/memory-backend.js'

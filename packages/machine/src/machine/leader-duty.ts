@@ -1,6 +1,6 @@
 /** The decisions that a leader makes for the whole cluster and replicates as commands: version, epoch and history retention. */
-import { type Clock, messageOf, type Random, type Timer } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import type { Clock, Random, Timer } from '@balsa/raft'
+import { hasRule, messageOf } from '@balsa/raft/internal'
 import { encodeCommand } from '../model/command.js'
 import { DEFAULT_HISTORY_BYTES, MAX_HISTORY_BYTES } from '../model/limits.js'
 import type { KvStateMachine } from './kv-state-machine.js'

@@ -9,7 +9,8 @@
  * They are written in the batch that changes them, or as its deferred writes (`Backend.deferWrites`), so no reader or checkpoint finds that
  * they do not match the keys. A memory backend omits them.
  */
-import { BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter, messageOf } from '@balsa/raft/internal'
 import { allOf } from '../backend/all-of.js'
 import type { BackendReplacement, TableReader, WriteBatch } from '../backend/backend.js'
 import { keyFromString, keyToString } from '../backend/byte-string.js'

@@ -16,7 +16,8 @@
  * Equal states encode to equal bytes on every member. The storage that holds a stream checks its integrity; this file checks only that it
  * is complete and well formed.
  */
-import { BalsaError, ByteReader, ByteWriter, invariant } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter, invariant } from '@balsa/raft/internal'
 import { decodeAuth, encodeAuth, readAuth, writeAuth } from '../model/auth-codec.js'
 import { allOf } from '../backend/all-of.js'
 import {

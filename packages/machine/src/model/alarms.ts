@@ -1,5 +1,5 @@
 /** Alarms are replicated state. An alarm that an operator raises lasts until it is cleared. */
-import type { ByteReader, ByteWriter } from '@balsa/raft'
+import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import { readLease, unknownValue, writeLease } from './txn-codec.js'
 
 /**

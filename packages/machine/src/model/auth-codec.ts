@@ -5,7 +5,8 @@
  *     user    string name | bytes password hash | varint password revision | varint roles | strings
  *     role    string name | varint permissions | per permission: u8 access | bytes key | bytes range end
  */
-import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { KeyRange } from './key-range.js'
 import { ACCESSES, type AuthChange, type AuthState, NO_AUTH, type Permission, type Role, type User } from './auth-state.js'

@@ -32,8 +32,8 @@
  * A command is always written in the oldest format that can express it, so that new clients work with old members. A member that meets an
  * unknown format or kind must stop: skipping the command would be a silent divergence.
  */
-import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
-import { RULE_VERSIONS } from '@balsa/raft/internal'
+import { type AppliedCommand, BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter, messageOf, RULE_VERSIONS } from '@balsa/raft/internal'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
 import type { Command, Expected, KeyWriteCommand, PutSeriesCommand, WriteCommand, WriteStamp } from './command-types.js'
 import { CLIENT_NONCE_BYTES, MAX_SERIES_PUTS } from './limits.js'

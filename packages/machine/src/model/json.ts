@@ -1,5 +1,6 @@
 /** The one rule for storing JSON, in values and in job payloads: what is accepted, and the type that a read returns. */
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 
 type Unchanged = string | number | boolean | null | readonly Unchanged[] | { readonly [key: string]: Unchanged | undefined }
 type Method = (...args: never[]) => unknown

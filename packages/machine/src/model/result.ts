@@ -1,5 +1,6 @@
 /** The results of commands, and their encoding on the wire and in snapshots. */
-import { type ByteReader, ByteWriter, type ErrorCode, unreachable } from '@balsa/raft'
+import type { ErrorCode } from '@balsa/raft'
+import { type ByteReader, ByteWriter, unreachable } from '@balsa/raft/internal'
 import { ENTRY_HEAP_BYTES, MAX_KEPT_ANSWER_BYTES, MAX_SERIES_PUTS } from './limits.js'
 import type { OperationOutcome } from './txn.js'
 import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from './txn-codec.js'

@@ -13,7 +13,8 @@
  *     outcome      u8 succeeded | u16 responses, each: u8 kind | body
  *     signed       u8 negative | varint magnitude
  */
-import { BalsaError, type ByteReader, type ByteWriter } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { LARGE_TXN_OPERATIONS, MAX_TXN_DEPTH } from './limits.js'
 import { type Compare, COMPARE_RESULTS, type OperationOutcome, type Txn, type TxnOperation, type TxnOutcome } from './txn.js'

@@ -6,8 +6,8 @@
  *     from cluster version 6: the age of the revisions (revision-ages.ts) |
  *     after the first clock command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
  */
-import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter, hasRule } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { MIN_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'

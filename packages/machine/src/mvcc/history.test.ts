@@ -1,4 +1,5 @@
-import { BalsaError, ByteReader, SeededRandom } from '@balsa/raft'
+import { BalsaError, SeededRandom } from '@balsa/raft'
+import { ByteReader } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { checkBlock, EventFinder, HistoryEnd, walkHistory } from './history.js'

@@ -5,8 +5,7 @@
  * Key time never goes back, and only the first reading of an epoch moves it. A later reading means that the wall clock was set while the
  * leader's monotonic clock was running, so no time is missing.
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, hasRule } from '@balsa/raft/internal'
 import { readSigned, writeSigned } from '../model/txn-codec.js'
 
 export interface KeyClock {

@@ -1,6 +1,5 @@
 /** Grants, renews and ends leases inside one batch. leases.ts describes the rules. */
-import { invariant } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { hasRule, invariant } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { Command } from '../model/command.js'
 import { LEASES_ENDED_PER_COMMAND, MAX_LEASE_TTL_MS, MIN_LEASE_TTL_MS } from '../model/limits.js'

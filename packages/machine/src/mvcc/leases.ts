@@ -15,8 +15,8 @@
  * KEY_TIME added, which gives such deadlines their own half of the index. Until an epoch's clock command, key leases get deadlines in
  * cluster time, and that command converts them: downtime from before a key was written must not count against it.
  */
-import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter, hasRule } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import {

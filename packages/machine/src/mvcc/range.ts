@@ -1,5 +1,5 @@
+import { invariant } from '@balsa/raft/internal'
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
-import { invariant } from '@balsa/raft'
 import { ENTRY_HEAP_BYTES, SEEN_KEY_BYTES } from '../model/limits.js'
 import type { Expiry } from './expiry.js'
 import { NO_VALUES, type ValueFilter, type VersionReader } from './reader.js'

@@ -1,5 +1,5 @@
 /** Read-only transactions, which run on one state without going through the log. */
-import { invariant } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { MAX_READING_BYTES } from '../model/limits.js'
 import type { RefusalCode } from '../model/result.js'
 import type { Counters } from './counters.js'

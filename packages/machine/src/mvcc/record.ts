@@ -9,7 +9,8 @@
  * length (a prefix): its bytes are the start of the last version in that chain of appends. `chain` identifies the chain by its first
  * revision.
  */
-import { BalsaError, ByteReader, varintLength } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { ByteReader, varintLength } from '@balsa/raft/internal'
 import type { TableEntry, WriteBatch } from '../backend/backend.js'
 import type { KeyRecord } from '../model/key-record.js'
 

@@ -1,5 +1,4 @@
-import { invariant } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { hasRule, invariant } from '@balsa/raft/internal'
 import type { WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
 import { isSharing, SHARED_HEAD_BYTES } from '../backend/sharing-batch.js'

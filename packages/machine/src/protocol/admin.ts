@@ -22,7 +22,8 @@
  *
  * A row that is not healthy, has heardMsAgo 0 and is not probed means a stalled disk. Older clients show such a member as silent.
  */
-import { asMemberId, type ByteReader, type ByteWriter, type Member, type MembershipChange } from '@balsa/raft'
+import { asMemberId, type Member, type MembershipChange } from '@balsa/raft'
+import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import type { HashMark } from '../machine/hash-marks.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
 

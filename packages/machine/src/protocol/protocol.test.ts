@@ -1,4 +1,5 @@
-import { BalsaError, ByteWriter, ERROR_FAMILIES, type ErrorCode, FrameDecoder } from '@balsa/raft'
+import { BalsaError, ERROR_FAMILIES, type ErrorCode } from '@balsa/raft'
+import { ByteWriter, FrameDecoder } from '@balsa/raft/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { keyToString } from '../backend/byte-string.js'

@@ -5,7 +5,7 @@
  * Protocol version 3 adds two linearizable reads that yield to reservations, each followed by a varint session: 3 is refused if a key is
  * reserved, and 4 waits.
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft'
+import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
 
 /**
  * - `linearizable`: sees every write that was acknowledged before the read began.

@@ -15,7 +15,8 @@
  *
  * The client chooses ids that are never 0 and unique among its pending requests. Responses may arrive in any order.
  */
-import { beginFrame, ByteReader, type ByteWriter, type Crc32, endFrame, type VersionRange } from '@balsa/raft'
+import type { Crc32, VersionRange } from '@balsa/raft'
+import { beginFrame, ByteReader, type ByteWriter, endFrame } from '@balsa/raft/internal'
 import { type Command, decodeCommand } from '../model/command.js'
 import { MAX_REQUEST_BYTES } from '../model/limits.js'
 import { type AdminRequest, readAdminRequest, writeAdminRequest } from './admin.js'

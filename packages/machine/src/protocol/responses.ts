@@ -15,17 +15,8 @@
  *     history  u8 75 | u32 id | u8 whether the member's history contains the checkpoint; version 2
  *     admin    u8 96 | u32 id | admin answer (admin.ts)
  */
-import {
-  BalsaError,
-  beginFrame,
-  ByteReader,
-  type ByteWriter,
-  type Crc32,
-  endFrame,
-  ERROR_FAMILIES,
-  type ErrorFamily,
-  isErrorCode,
-} from '@balsa/raft'
+import { BalsaError, type Crc32, ERROR_FAMILIES, type ErrorFamily, isErrorCode } from '@balsa/raft'
+import { beginFrame, ByteReader, type ByteWriter, endFrame } from '@balsa/raft/internal'
 import type { KeyRecord } from '../model/key-record.js'
 import { readRecord, withValue, writeRecord } from '../model/txn-codec.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'

@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '@balsa/raft'
+import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import { type MembershipRole, readMembershipRole, writeMembershipRole } from './admin.js'
 
 /** A member's current Raft role. */

@@ -1,6 +1,13 @@
 import { NodeClock, NodeRandom } from '@balsa/host'
-import { LocalBackend, type LocalMember, type MemberDetail, SessionStore, type SessionStoreOptions, type StoreBackend } from '@balsa/kv'
-import { CachingBackend } from '@balsa/kv/internal'
+import type { MemberDetail } from '@balsa/kv'
+import {
+  CachingBackend,
+  LocalBackend,
+  type LocalMember,
+  SessionStore,
+  type SessionStoreOptions,
+  type StoreBackend,
+} from '@balsa/kv/internal'
 import { DEFAULT_TXN_OPERATIONS, drawIncarnationToken, Incarnation, type LockLedger } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'

@@ -1,8 +1,9 @@
 /** Checks the arguments of management calls, and turns them into requests. */
 import { resolve } from 'node:path'
-import { formatAddress, parseAddress } from '@balsa/host'
+import { formatAddress, parseAddress } from '@balsa/host/internal'
 import type { MemberDetail } from '@balsa/kv'
-import { BalsaError, checkOptions, type OptionKind } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { checkOptions, type OptionKind } from '@balsa/raft/internal'
 import type { ManagementOptions, MembershipCalls } from './management-types.js'
 import type { Call, MembershipRequest } from './membership-requests.js'
 

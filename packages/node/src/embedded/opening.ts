@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
 import { eventOf, type Obstacle, StorageEvent } from '@balsa/raft/internal'
-import { type Logger, SILENT_LOGGER } from '@balsa/server'
+import type { Logger } from '@balsa/server'
+import { SILENT_LOGGER } from '@balsa/server/internal'
 
 /** The caller's abort signal and log outputs, used while a member opens. */
 export interface OpenContext {

@@ -1,5 +1,6 @@
 import { writeFile } from 'node:fs/promises'
-import { EtcdClient, snapshotBytes } from '@balsa/client'
+import { EtcdClient } from '@balsa/client'
+import { snapshotBytes } from '@balsa/client/internal'
 import { KVService } from '@balsa/proto/etcdserverpb'
 import { NodeHttp2Dialer } from '../http2-dialer.js'
 import type { SecretAccess } from '../secret-access.js'

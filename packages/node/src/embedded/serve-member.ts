@@ -1,5 +1,5 @@
 import type { MessagePort } from 'node:worker_threads'
-import { invariant } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import type { Logger, Member } from '@balsa/server'
 import { manage } from './management.js'
 import { type HostedMember, hostMember } from './shared/member-host.js'

@@ -1,9 +1,9 @@
 /** Starts the member of an embedded store, and waits until it can serve. */
-import type { TlsSource } from '@balsa/host'
+import type { TlsSource } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
-import { DEFAULT_IDENTITY, Member, type MemberOptions, soleMember } from '@balsa/server'
-import type { EmbeddingOptions } from '@balsa/server/internal'
+import { Member, type MemberOptions } from '@balsa/server'
+import { DEFAULT_IDENTITY, type EmbeddingOptions, soleMember } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
 import { findPlace } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'

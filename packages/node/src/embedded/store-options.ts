@@ -1,5 +1,7 @@
-import { formatAddress, type HostPort, isLocalHost, parseAddress, type TlsOptions } from '@balsa/host'
-import { BalsaError, checkOptions, messageOf, type OptionKinds } from '@balsa/raft'
+import type { TlsOptions } from '@balsa/host'
+import { formatAddress, type HostPort, isLocalHost, parseAddress } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { checkOptions, messageOf, type OptionKinds } from '@balsa/raft/internal'
 import type { Logger, MemberOptions } from '@balsa/server'
 import {
   type Cluster,

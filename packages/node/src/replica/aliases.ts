@@ -1,5 +1,6 @@
 /** Lets `replicate` take the store's option names as well as those of `Replica`, on which it is built. */
-import { BalsaError, checkOptions, type ErrorCode } from '@balsa/raft'
+import { BalsaError, type ErrorCode } from '@balsa/raft'
+import { checkOptions } from '@balsa/raft/internal'
 
 export interface Deadline {
   /** The time limit in ms, including retries. `timeoutMs` is an alias. */

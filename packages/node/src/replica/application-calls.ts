@@ -1,5 +1,6 @@
 /** The calls of `Replica.open`'s replica that accept more than the portable replica's do, or that warn of a mistake. */
-import { type CallOptions, type MemberId, nearest, type Replica, type ReplicaEventType } from '@balsa/raft'
+import type { CallOptions, MemberId, Replica, ReplicaEventType } from '@balsa/raft'
+import { nearest } from '@balsa/raft/internal'
 import type { ManagementOptions } from '../embedded/management-types.js'
 import { aliased, withTimeout } from './aliases.js'
 import type { NodeReplica } from './node-replica-type.js'

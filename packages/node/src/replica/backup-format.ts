@@ -5,7 +5,7 @@
  *   replicate     0xff "BALSARB1" | u64be log index | a snapshot of the state machine, without sessions and members
  *   Replica.open  0xff "BALSAMB1" | u64be log index | f64be cluster time in ms | the chunks of the application's state machine
  */
-import { sessionTag } from '@balsa/raft'
+import { sessionTag } from '@balsa/raft/internal'
 
 const TAG = sessionTag('BALSARB1')
 const MACHINE_TAG = sessionTag('BALSAMB1')

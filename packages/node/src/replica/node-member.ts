@@ -1,27 +1,24 @@
 /** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
-import { crc32, formatAddress } from '@balsa/host'
-import { holdFile, type MemberPlan, type NodePorts, networkOf, openMember, type Place } from '@balsa/host/internal'
+import { crc32 } from '@balsa/host'
+import { formatAddress, holdFile, type MemberPlan, networkOf, type NodePorts, openMember, type Place } from '@balsa/host/internal'
+import { BalsaError, type Configuration } from '@balsa/raft'
 import {
-  BalsaError,
-  type Configuration,
   DEFAULT_ELECTION_TIMEOUT_MS,
-  findIdentity,
-  messageOf,
-  type RepairEvent,
-  type StoredIdentity,
-} from '@balsa/raft'
-import {
   DEFAULT_MAX_PENDING_PROPOSALS,
+  findIdentity,
   MemberNames,
   type MemberNetwork,
+  messageOf,
   type Obstacle,
+  type RepairEvent,
   type ReplicaSettings,
   RULE_VERSIONS,
   type StateKind,
   StorageHealth,
+  type StoredIdentity,
 } from '@balsa/raft/internal'
-import { ABSENCE_MS, clusterIdOf, DEFAULT_IDENTITY, type Logger, memberIdOf, soleMember } from '@balsa/server'
-import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
+import type { Logger } from '@balsa/server'
+import { ABSENCE_MS, clusterIdOf, DEFAULT_IDENTITY, memberIdOf, ReplicaMetrics, soleMember, transportLog } from '@balsa/server/internal'
 import type { Cluster } from '../cluster-options.js'
 import { withCredentials } from '../credentials.js'
 import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'

@@ -1,8 +1,16 @@
 /** The membership calls of one replica. They work on any member, and retry until their deadline while there is no stable leader. */
 import type { MemberDetail } from '@balsa/kv'
-import { asMemberId, BalsaError, type Clock, type MemberId, type MembershipChange, type Random, type Replica, retryCall } from '@balsa/raft'
-import { type AnyStateMachine, atLeader, changesAtLeader, type LeaderCall, type MemberFront, transfersAtLeader } from '@balsa/raft/internal'
-import { drawId, memberIdOf } from '@balsa/server'
+import { asMemberId, BalsaError, type Clock, type MemberId, type MembershipChange, type Random, type Replica } from '@balsa/raft'
+import {
+  type AnyStateMachine,
+  atLeader,
+  changesAtLeader,
+  type LeaderCall,
+  type MemberFront,
+  retryCall,
+  transfersAtLeader,
+} from '@balsa/raft/internal'
+import { drawId, memberIdOf } from '@balsa/server/internal'
 import { memberDetails } from '@balsa/service/internal'
 import type { Call, MembershipAdmin } from '../embedded/membership-requests.js'
 

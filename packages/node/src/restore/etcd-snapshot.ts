@@ -23,7 +23,8 @@ import {
   type SnapshotHead,
   type User,
 } from '@balsa/machine/internal'
-import { authpb, mvccpb, Reader } from '@balsa/proto'
+import { authpb, mvccpb } from '@balsa/proto'
+import { Reader } from '@balsa/proto/internal'
 import { BalsaError } from '@balsa/raft'
 import { BoltFile } from './bolt-file.js'
 

@@ -1,4 +1,4 @@
-import { storeConformance } from '@balsa/kv/conformance'
+import { storeConformance } from '@balsa/kv/internal'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { testStore } from './test-store.js'
 

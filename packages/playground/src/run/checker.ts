@@ -3,7 +3,8 @@
  * first violation turns the invariant checks off, because the state that they share is no longer valid. The separate checks for lost
  * entries and for linearizability stay on.
  */
-import { asIndex, type Configuration, type RaftCore } from '@balsa/raft'
+import { asIndex, type Configuration } from '@balsa/raft'
+import type { RaftCore } from '@balsa/raft/internal'
 import { invariantsOf, type Life, type Observer, Violation, World, type WorldOptions } from '@balsa/sim/internal'
 import type { Finding } from '../protocol.js'
 import type { Narrator, Say } from './narrator.js'

@@ -3,7 +3,7 @@
  *
  * All delays are constants. The simulator's random delays use `Math.log`, whose last bit differs between JavaScript engines.
  */
-import type { RaftCore } from '@balsa/raft'
+import type { RaftCore } from '@balsa/raft/internal'
 import { KvMembers, type Settle, SimStreams, type WorldOptions } from '@balsa/sim/internal'
 import type { RunEvent } from '../protocol.js'
 import { CheckedWorld, CommittedLog } from './checker.js'

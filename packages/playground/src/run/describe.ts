@@ -1,7 +1,16 @@
 /** Decodes log entries and peer messages for display. */
 import { decodeCommand } from '@balsa/machine/internal'
-import { decodeConfiguration, decodeMessage, type Entry, EntryType, isReplicaMessage, type Message } from '@balsa/raft'
-import { MESSAGE_TYPES, decodeRepairMessage, decodeReplicaMessage, isRepairMessage } from '@balsa/raft/internal'
+import { decodeMessage, type Message } from '@balsa/raft'
+import {
+  decodeConfiguration,
+  decodeRepairMessage,
+  decodeReplicaMessage,
+  type Entry,
+  EntryType,
+  isRepairMessage,
+  isReplicaMessage,
+  MESSAGE_TYPES,
+} from '@balsa/raft/internal'
 import type { EntryLabel, Fields, MessageContent } from '../protocol.js'
 
 const decoder = new TextDecoder()

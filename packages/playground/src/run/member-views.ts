@@ -1,6 +1,7 @@
 /** Builds each member's view, read-only: from its core and store if the member is running, and otherwise from its disk. */
 import { KvStateMachine } from '@balsa/machine/internal'
-import { asIndex, type RaftCore } from '@balsa/raft'
+import { asIndex } from '@balsa/raft'
+import type { RaftCore } from '@balsa/raft/internal'
 import type { SimMember } from '@balsa/sim/internal'
 import type { EntryView, Fields, Frame, MemberView } from '../protocol.js'
 import type { Cluster } from './cluster.js'

@@ -1,5 +1,6 @@
 /** Turns the inputs and effects of the members' cores into sentences. */
-import type { AppendEntriesResponse, AppliedCommand, CoreEvent, Effects, Input, Message, RaftCore } from '@balsa/raft'
+import type { AppliedCommand, Message } from '@balsa/raft'
+import type { AppendEntriesResponse, CoreEvent, Effects, Input, RaftCore } from '@balsa/raft/internal'
 import type { Before, Life, Observer } from '@balsa/sim/internal'
 import type { EntryLabel, RunEvent } from '../protocol.js'
 import { describeEntry, entryRange } from './describe.js'

@@ -1,8 +1,8 @@
 /** The members on a circle, with their election timers and the messages between them. */
 import { type ComponentChild, h } from 'preact'
+import { DEFAULT_ELECTION_TIMEOUT_MS } from '@balsa/raft/internal'
 import { areConnected } from '../actions.js'
 import { SCENARIOS } from '../lessons/scenarios.js'
-import { DEFAULT_ELECTION_TIMEOUT_MS } from '@balsa/raft'
 import type { Frame, MemberView, MessageContent, MessageView } from '../protocol.js'
 import type { Props } from './controller.js'
 import { stateName, termClass } from './elements.js'

@@ -1,44 +1,114 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
-export { hasRule, LATEST_VERSION, RULE_VERSIONS } from '../base/version-rules.js'
+export * from '../member/index.js'
+export { offAbort, onAbort } from '../base/abort-listeners.js'
+export { ByteReader, ByteWriter, varintLength } from '../base/bytes.js'
+export { CallMap } from '../base/call-map.js'
+export { invariant, messageOf, shellWord, unreachable } from '../base/errors.js'
+export { Fifo } from '../base/fifo.js'
+export { checkOptions, type OptionKind, type OptionKinds } from '../base/given-options.js'
 export { codeOf, isErrorNamed } from '../base/is-error.js'
 export { describeId, MemberNames } from '../base/member-names.js'
-export { readFile, replaceFile } from '../log/replace-file.js'
+export { nearest } from '../base/nearest.js'
+export { NumberMap } from '../base/number-map.js'
+export { FIRST_WIDE_ID, fromPublicId, toPublicId } from '../base/public-id.js'
+export { type Entry, EntryType, type HardState, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
+export { hasRule, LATEST_VERSION, RULE_VERSIONS } from '../base/version-rules.js'
+export { RaftCore } from '../core/core.js'
+export { type CoreEvent, type Effects, type Input, type InputType, NO_EFFECTS, type PersistEffect } from '../core/effects.js'
 export { LostLogError } from '../core/lost-log.js'
-export { DamagedIdentityError, readIdentity } from '../log/identity-file.js'
-export { acceptRollback } from '../repair/accept-rollback.js'
+export type { AppendEntriesResponse, Health, RequestVote } from '../core/messages.js'
+export { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS } from '../core/options.js'
+export { quorumValue } from '../core/quorum.js'
 export { commandChecksum } from '../log/command-checksum.js'
-export { decodeReplicaMessage, type Forward, type ForwardResponse, replicaMessageType } from '../wire/replica-messages.js'
-export * from '../member/index.js'
+export { DamagedIdentityError, readIdentity } from '../log/identity-file.js'
+export {
+  decodeConfiguration,
+  encodeConfiguration,
+  findIdentity,
+  foundFromState,
+  IDENTITY_NAME,
+  IncarnationTable,
+  refoundStore,
+  type SnapshotDescription,
+  type SnapshotStore,
+  type StoredIdentity,
+  type StoreOptions,
+  type StoreSurvey,
+  surveyStore,
+} from '../log/index.js'
+export { readFile, replaceFile } from '../log/replace-file.js'
+export { entryOf } from '../member/cluster-view.js'
+export type { Connection, ConnectionHandlers, Dialer } from '../ports/connection.js'
+export { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock, type RetryPolicy } from '../ports/passing-errors.js'
+export { asUpdateFunction, GUARD_STORE, guardedBy, runningUpdateFunction } from '../ports/store-guard.js'
+export { LANES } from '../ports/transport.js'
+export { acceptRollback } from '../repair/accept-rollback.js'
 export { commandsAfter } from '../repair/commands-after.js'
-export { type AnyStateMachine, checkDiskState, isDiskStateMachine } from '../replica/disk-machine.js'
-export { APPLY_LOOP } from '../replica/apply-loop.js'
-export { FAIL } from '../replica/fail.js'
 export { nullIfDamaged } from '../repair/files.js'
-export { UnrepairableError } from '../repair/unrepairable.js'
+export {
+  diagnoseStore,
+  type Diagnosis,
+  diskFullRefusal,
+  isDamage,
+  quarantine,
+  removeQuarantined,
+  type RepairEvent,
+  type RepairMethod,
+  type StateDamage,
+  type StatePatcher,
+} from '../repair/index.js'
 export { decodeRepairMessage, isRepairMessage } from '../repair/messages.js'
-export { CallGuards, type CancelReason, cancelled, cancelledUnknown, isBytes } from '../replica/calls.js'
+export { UnrepairableError } from '../repair/unrepairable.js'
+export { APPLY_LOOP } from '../replica/apply-loop.js'
+export { CallGuards, cancelled, cancelledUnknown, type CancelReason, isBytes } from '../replica/calls.js'
+export type { ConsensusCore, PeerProgress } from '../replica/consensus-core.js'
+export { type AnyStateMachine, checkDiskState, isDiskStateMachine } from '../replica/disk-machine.js'
+export { FAIL } from '../replica/fail.js'
+export { BEFORE_INPUT } from '../replica/iterations.js'
+export { Line } from '../replica/line.js'
+export { DEFAULT_MAX_PENDING_PROPOSALS } from '../replica/options.js'
 export { MAX_CALL_BYTES, SEND_AT_ONCE, termBound } from '../replica/peer-calls.js'
-export { isLeaderChange } from '../replica/retry.js'
-export { decodeSessionCommand, type SessionCommand, snapshotHeader, splitSnapshot } from '../replica/sessions/session-format.js'
-export { SessionTable } from '../replica/sessions/session-table.js'
-export { MESSAGE_TYPES } from '../wire/message-codec.js'
-export { newStreamId } from '../wire/replica-messages.js'
 export { CONNECTED } from '../replica/peer-list.js'
+export { type CallLimits, hasTimedOut, HeldCall, PendingCall } from '../replica/pending-call.js'
+export { ProposalLine } from '../replica/proposal-line.js'
+export { AWAITED_BY } from '../replica/proposals.js'
 export { READ_AT_ONCE } from '../replica/reads.js'
 export { DURING_RECOVERY, notRecovered, RECOVERY } from '../replica/recovery.js'
-export { AWAITED_BY } from '../replica/proposals.js'
-export { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock, type RetryPolicy } from '../ports/passing-errors.js'
-export { type FileWrite, sharedZeros } from '../testing/memory/file-image.js'
-export { MemoryFile } from '../testing/memory/memory-file.js'
-export { ioError, MemoryVolume } from '../testing/memory/memory-volume.js'
-export { quorumValue } from '../core/quorum.js'
-export { asUpdateFunction, GUARD_STORE, guardedBy, runningUpdateFunction } from '../ports/store-guard.js'
-export { entryOf } from '../member/cluster-view.js'
-export { CallMap } from '../base/call-map.js'
-export { Line } from '../replica/line.js'
-export { type CallLimits, hasTimedOut, HeldCall, PendingCall } from '../replica/pending-call.js'
+export { isLeaderChange, retryCall } from '../replica/retry.js'
+export { SessionProposer } from '../replica/session-proposer.js'
+export { decodeSessionCommand, type SessionCommand, sessionTag, snapshotHeader, splitSnapshot } from '../replica/sessions/session-format.js'
+export { SessionMachine } from '../replica/sessions/session-machine.js'
+export { type SessionOutcome, SessionTable } from '../replica/sessions/session-table.js'
 export { WriteWindow } from '../replica/write-window.js'
-export { DEFAULT_MAX_PENDING_PROPOSALS } from '../replica/options.js'
-export { ProposalLine } from '../replica/proposal-line.js'
-export { type AnyMachineFixture, Bench as MachineBench, chunksOf, MACHINE_CASES, streamOf } from '../testing/conformance/state-machine.js'
-export { BEFORE_INPUT } from '../replica/iterations.js'
+export { type AnyMachineFixture, chunksOf, MACHINE_CASES, Bench as MachineBench, streamOf } from '../testing/conformance/state-machine.js'
+export { type FileWrite, sharedZeros } from '../testing/memory/file-image.js'
+export { MemoryStreams } from '../testing/memory/memory-dialer.js'
+export { CRASH_MODES, MemoryFile } from '../testing/memory/memory-file.js'
+export type { PacketView } from '../testing/memory/memory-transport.js'
+export { ioError, MemoryVolume } from '../testing/memory/memory-volume.js'
+export { beginFrame, encodeFrame, endFrame, FRAME_HEADER_BYTES, FrameDecoder, frameHead, writeFrame } from '../wire/frame.js'
+export {
+  CLIENT_MAGIC,
+  commonVersion,
+  decodePeerHandshake,
+  encodeHello,
+  encodeRefusal,
+  encodeWelcome,
+  PEER_MAGIC,
+  PEER_PROTOCOL,
+  PeerFrame,
+  type PeerHello,
+  type PeerRefusal,
+  type PeerWelcome,
+  type RefusalCode,
+  refusalError,
+} from '../wire/handshake.js'
+export { MESSAGE_TYPE_CODES, MESSAGE_TYPES, reuseMessage } from '../wire/message-codec.js'
+export {
+  decodeReplicaMessage,
+  type Forward,
+  type ForwardResponse,
+  isReplicaMessage,
+  newStreamId,
+  replicaMessageType,
+} from '../wire/replica-messages.js'

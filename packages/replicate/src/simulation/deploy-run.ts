@@ -2,9 +2,9 @@
  * The simulator's `deploy` profile. It runs `replicate` under load through rolling deploys, rollbacks, partitions, crashes, hanging
  * commands and a restore from a backup. It lives here because the simulator's package cannot import this one. It is not bundled.
  */
-import { BalsaError, messageOf, SeededRandom } from '@balsa/raft'
-import type { SeedReport } from '@balsa/sim'
-import { traceOf, Violation } from '@balsa/sim/internal'
+import { BalsaError, SeededRandom } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
+import { type SeedReport, traceOf, Violation } from '@balsa/sim/internal'
 import type { Commands, Definition } from '../program.js'
 import { collect } from '../state/slices.js'
 import { type Simulation, simulate } from './simulate.js'

@@ -1,7 +1,7 @@
 /** Checks every API method against every kind of caller. New methods are covered automatically. */
 import { type AuthChange, type Principal, ROOT } from '@balsa/machine/internal'
 import { newWatchCreateRequest, type WatchRequest, type WatchResponseInit } from '@balsa/proto/etcdserverpb'
-import { GuardedStore } from '@balsa/service'
+import { GuardedStore } from '@balsa/service/internal'
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { balsaEndpoints } from './balsa-v1/services.js'
 import type { BidiEndpoint, Endpoint, UnaryEndpoint } from './etcd/endpoint.js'

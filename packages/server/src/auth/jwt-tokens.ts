@@ -1,7 +1,8 @@
 /** Login tokens as JWTs with etcd's claims: `username`, `revision` (of the auth state) and `exp`. Balsa adds `fingerprint`. */
 import { createPrivateKey, createPublicKey } from 'node:crypto'
-import { normalizePem, readPemFile, readTlsFile } from '@balsa/host'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { normalizePem, readPemFile, readTlsFile } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import type { Claim } from './tokens.js'
 
 export const JWT_ALGORITHMS = [

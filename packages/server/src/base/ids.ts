@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
-import { asMemberId, fromPublicId, BalsaError, type MemberId } from '@balsa/raft'
+import { asMemberId, BalsaError, type MemberId } from '@balsa/raft'
+import { fromPublicId } from '@balsa/raft/internal'
 
 export { formatId } from '@balsa/raft'
-export { drawId } from '@balsa/service'
+export { drawId } from '@balsa/service/internal'
 
 export interface FoundingMember {
   readonly name: string

@@ -2,7 +2,8 @@ import type { Logger } from '@balsa/service'
 import type * as Pino from 'pino'
 import { requireLibrary } from './require-library.js'
 
-export { errorFields, type Logger, SILENT_LOGGER } from '@balsa/service'
+export type { Logger } from '@balsa/service'
+export { errorFields, SILENT_LOGGER } from '@balsa/service/internal'
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]

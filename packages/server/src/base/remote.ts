@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { certificateNameOf } from '@balsa/host'
+import { certificateNameOf } from '@balsa/host/internal'
 
 /** What the transport knows about a client. */
 export interface Remote {

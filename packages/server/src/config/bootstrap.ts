@@ -1,7 +1,6 @@
 /** The flags that say which cluster a member forms or joins, and under which peer address. */
 import { isIP } from 'node:net'
-import { formatAddress, parseAddress, preferredAddresses } from '@balsa/host'
-import { DEFAULT_CLUSTER_TOKEN } from '@balsa/host/internal'
+import { DEFAULT_CLUSTER_TOKEN, formatAddress, parseAddress, preferredAddresses } from '@balsa/host/internal'
 import type { Member, MemberId } from '@balsa/raft'
 import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
 import { parseDuration } from './duration.js'

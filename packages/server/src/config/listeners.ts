@@ -1,4 +1,4 @@
-import { formatAddress, isLocalListener, type Listener } from '@balsa/host'
+import { formatAddress, isLocalListener, type Listener } from '@balsa/host/internal'
 import type { ClientListener } from '../listener/client-port.js'
 import type { FlagName } from './flags.js'
 import { configError, type Settings } from './settings.js'

@@ -1,4 +1,5 @@
-import { BalsaError, invariant } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { parseDuration } from './duration.js'
 import { type FlagName, FLAGS } from './flags.js'
 

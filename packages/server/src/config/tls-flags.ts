@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isLocalListener, type TlsFileNames, type TlsPolicy } from '@balsa/host'
+import { isLocalListener, type TlsFileNames, type TlsPolicy } from '@balsa/host/internal'
 import { readCipherSuites } from './cipher-suites.js'
 import { type FlagName, TLS_VERSIONS } from './flags.js'
 import { configError, type Settings } from './settings.js'

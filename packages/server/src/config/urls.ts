@@ -1,5 +1,4 @@
-import { formatAddress, type ListenAddress, parseAddress } from '@balsa/host'
-import { canonicalHost } from '@balsa/host/internal'
+import { canonicalHost, formatAddress, type ListenAddress, parseAddress } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import type { FlagName } from './flags.js'
 import { configError, quoted, type Settings } from './settings.js'

@@ -2,7 +2,8 @@ import type { Server } from 'node:http'
 import { crc32 } from '@balsa/host'
 import type { KeyMetadata } from '@balsa/kv'
 import { type Credentials, encodeCommand, KvStateMachine, type QueryCaller, wireError } from '@balsa/machine/internal'
-import { BalsaError, CLIENT_MAGIC, ManualClock, SeededRandom } from '@balsa/raft'
+import { BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { CLIENT_MAGIC } from '@balsa/raft/internal'
 import {
   type Admission,
   type ClientLimits,
@@ -12,7 +13,7 @@ import {
   NativeServer,
   type RequestHandler,
   WORKING_EVERY_MS,
-} from '@balsa/service'
+} from '@balsa/service/internal'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ClientPort } from './client-port.js'
 import { createGrpcServer, type GrpcServer } from '../transport/grpc/grpc-server.js'

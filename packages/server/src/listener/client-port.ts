@@ -9,9 +9,9 @@ import {
   onHandshakeFailure,
   SOCKET_OPTIONS,
   type TlsSource,
-} from '@balsa/host'
+} from '@balsa/host/internal'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { type ClientLimits, type ClientStream, type NativeServer, type RequestHandler, sweepEvery } from '@balsa/service'
+import { type ClientLimits, type ClientStream, type NativeServer, type RequestHandler, sweepEvery } from '@balsa/service/internal'
 import type { GrpcServer } from '../transport/grpc/grpc-server.js'
 import { PREFACE } from '../transport/http2/frames.js'
 import type { Logger } from '../base/logger.js'

@@ -1,7 +1,7 @@
 import { crc32 } from '@balsa/host'
 import { encodeCommand, KvStateMachine, type WatchRequest } from '@balsa/machine/internal'
 import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
-import { type ClientLimits, NativeServer, type RequestHandler } from '@balsa/service'
+import { type ClientLimits, NativeServer, type RequestHandler } from '@balsa/service/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { ClientPort } from './client-port.js'
 import { createGrpcServer } from '../transport/grpc/grpc-server.js'

@@ -2,7 +2,7 @@
  * The full URL lists for etcd's MemberList. The Raft configuration holds one address per member and no scheme, so members exchange their
  * lists whenever they connect.
  */
-import type { Listener } from '@balsa/host'
+import type { Listener } from '@balsa/host/internal'
 import { BalsaError, type MemberId, type Replica } from '@balsa/raft'
 import type { MemberUrls } from '../api/etcd/cluster-service.js'
 import type { MemberOptions } from './member-options.js'

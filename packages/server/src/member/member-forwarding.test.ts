@@ -1,6 +1,7 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { Client } from '@balsa/client'
-import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
+import { crc32, NodeClock, NodeRandom } from '@balsa/host'
+import { dialerFor } from '@balsa/host/internal'
 import { keyFromString, PLAIN_RANGE, type RangeQuery, type WriteCommand } from '@balsa/machine/internal'
 import { freePorts } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'

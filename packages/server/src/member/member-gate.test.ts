@@ -1,7 +1,8 @@
 /** Tests, over real sockets, members that have missed a change of rights. */
 import { Client } from '@balsa/client'
-import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
-import { invariant } from '@balsa/raft'
+import { crc32, NodeClock, NodeRandom } from '@balsa/host'
+import { dialerFor } from '@balsa/host/internal'
+import { invariant } from '@balsa/raft/internal'
 import { expect, it, onTestFinished } from 'vitest'
 import { MemberCluster } from './member-cluster.test-support.js'
 import { Member } from './member.js'

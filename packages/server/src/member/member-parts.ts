@@ -24,8 +24,7 @@ import {
   StorageHealth,
   waitingForDescriptors,
 } from '@balsa/raft/internal'
-import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
-import type { VersionLimit } from '@balsa/service/internal'
+import { DEFAULT_CLIENT_LIMITS, type KvReplica, type VersionLimit } from '@balsa/service/internal'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { LateHeartbeats } from '../base/metrics/late-heartbeats.js'

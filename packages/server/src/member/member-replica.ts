@@ -1,7 +1,7 @@
 import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 import type { ReplicaSettings } from '@balsa/raft/internal'
-import type { MemberService } from '@balsa/service'
+import type { MemberService } from '@balsa/service/internal'
 import type { MemberSettings } from './member-options.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { meteredStateMachine } from '../base/metrics/metered-ports.js'

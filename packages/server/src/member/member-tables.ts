@@ -1,6 +1,14 @@
 /** Opens a member's on-disk tables, logs their progress, and provides their repair operations. */
-import { type DataDirectory, openTables, ValuePatcher, verifyTables } from '@balsa/host'
-import { dropDamagedHistory, quarantineTables, rewindTables, tablesPath } from '@balsa/host/internal'
+import type { DataDirectory } from '@balsa/host'
+import {
+  dropDamagedHistory,
+  openTables,
+  quarantineTables,
+  rewindTables,
+  tablesPath,
+  ValuePatcher,
+  verifyTables,
+} from '@balsa/host/internal'
 import { type Backend, KvStateMachine } from '@balsa/machine/internal'
 import type { Clock, FileSystem } from '@balsa/raft'
 import type { MemberPorts, RunContext } from '@balsa/raft/internal'

@@ -1,8 +1,17 @@
 /** The certificates, keys and secrets that a member's flags name. */
 import { statSync } from 'node:fs'
-import { certificateFault, ensureSelfSigned, parseAddress, requireSecret, readTextFile, TlsFiles, type TlsSource } from '@balsa/host'
-import { watchExpiry } from '@balsa/host/internal'
-import { BalsaError, type Clock, messageOf } from '@balsa/raft'
+import {
+  certificateFault,
+  ensureSelfSigned,
+  parseAddress,
+  readTextFile,
+  requireSecret,
+  TlsFiles,
+  type TlsSource,
+  watchExpiry,
+} from '@balsa/host/internal'
+import { BalsaError, type Clock } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { type JwtTokens, openJwtTokens } from '../auth/jwt-tokens.js'
 import { errorFields, type Logger } from '../base/logger.js'
 import type { ServerConfig } from '../config/config.js'

@@ -1,7 +1,7 @@
 import { asMemberId, type EventOf, foundingConfiguration, type ReplicaEventType } from '@balsa/raft'
 import { CONNECTED } from '@balsa/raft/internal'
+import { withNames } from '@balsa/service/internal'
 import { describe, expect, it } from 'vitest'
-import { withNames } from '@balsa/service'
 import { SILENT_LOGGER } from '../base/logger.js'
 import { transportLog, watchReplica } from './member-watch.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'

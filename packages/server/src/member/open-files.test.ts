@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
+import { DEFAULT_CLIENT_LIMITS } from '@balsa/service/internal'
 import { requireOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 
 describe('openFileLimit', () => {

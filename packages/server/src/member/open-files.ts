@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { BalsaError } from '@balsa/raft'
-import type { ClientLimits } from '@balsa/service'
+import type { ClientLimits } from '@balsa/service/internal'
 
 /** Descriptors reserved for the log, snapshots, tables, outgoing peer connections and the runtime. */
 const MIN_OWN_FILES = 96

@@ -1,5 +1,6 @@
 import { aloneAfterMs } from '@balsa/host/internal'
-import { asIndex, asMemberId, foundingConfiguration, type MemberId, ZERO_INDEX } from '@balsa/raft'
+import { asIndex, asMemberId, foundingConfiguration, type MemberId } from '@balsa/raft'
+import { ZERO_INDEX } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { parseConfig } from '../config/config.js'
 

@@ -1,5 +1,12 @@
-import { PeerPort, pskPeerSockets, type TcpTransportOptions, tlsPeerSockets } from '@balsa/host'
-import { type PeerAccess, type Place, tokenIdOf } from '@balsa/host/internal'
+import {
+  type PeerAccess,
+  PeerPort,
+  type Place,
+  pskPeerSockets,
+  type TcpTransportOptions,
+  tlsPeerSockets,
+  tokenIdOf,
+} from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'
 import type { PeerMetrics } from '../base/metrics/peer-metrics.js'
 import type { MemberOptions, MemberSettings } from './member-options.js'

@@ -1,8 +1,8 @@
 /** Serves health probes on the client listeners while the member is verifying or repairing its storage, or waiting for disk space. */
-import { freeDiskBytes } from '@balsa/host'
+import { freeDiskBytes } from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'
 import type { StorageHealth } from '@balsa/raft/internal'
-import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
+import { DEFAULT_CLIENT_LIMITS } from '@balsa/service/internal'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 import { ClientPort } from '../listener/client-port.js'
 import { createHttpServer } from '../listener/http.js'

@@ -1,5 +1,5 @@
 /** Logging and metrics for a member that is not a store. It reuses the store's messages and series for Raft, peers and the disk. */
-import { freeDiskBytes } from '@balsa/host'
+import { freeDiskBytes } from '@balsa/host/internal'
 import type { Clock, Replica } from '@balsa/raft'
 import { APPLY_LOOP, CONNECTED, type Meters, type StorageHealth } from '@balsa/raft/internal'
 import type { Logger } from '../base/logger.js'

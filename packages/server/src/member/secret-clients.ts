@@ -1,7 +1,7 @@
 /** What differs for a client that reaches the peer port with the cluster's secret. */
 import type { MemberStatus } from '@balsa/kv'
 import { asMemberId } from '@balsa/raft'
-import type { MemberService, RequestHandler } from '@balsa/service'
+import type { MemberService, RequestHandler } from '@balsa/service/internal'
 import type { Parts } from './member-parts.js'
 
 /**

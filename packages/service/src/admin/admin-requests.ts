@@ -1,17 +1,7 @@
 import type { AlarmDetail, AlarmsView, MemberStatus, MembersView } from '@balsa/kv'
 import type { AdminAnswer, AdminRequest, HashMark } from '@balsa/machine/internal'
-import {
-  asMemberId,
-  FIRST_WIDE_ID,
-  BalsaError,
-  type Clock,
-  formatId,
-  type MemberId,
-  type MembershipChange,
-  type Random,
-  type Replica,
-} from '@balsa/raft'
-import { describeId, hasRule } from '@balsa/raft/internal'
+import { asMemberId, BalsaError, type Clock, formatId, type MemberId, type MembershipChange, type Random, type Replica } from '@balsa/raft'
+import { describeId, FIRST_WIDE_ID, hasRule } from '@balsa/raft/internal'
 import { allAlarms } from './alarms.js'
 import type { Divergence } from '../background/divergence-watch.js'
 import { memberDetails } from './member-details.js'

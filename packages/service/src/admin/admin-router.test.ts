@@ -1,5 +1,6 @@
 import { type AdminAnswer, type Principal, ROOT } from '@balsa/machine/internal'
-import { asMemberId, type BalsaError, ManualClock, type ReplicaStatus, ZERO_INDEX } from '@balsa/raft'
+import { asMemberId, type BalsaError, ManualClock, type ReplicaStatus } from '@balsa/raft'
+import { ZERO_INDEX } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { SILENT_LOGGER } from '../ports/logger.js'
 import { DirectStore } from '../store/direct-store.test-support.js'

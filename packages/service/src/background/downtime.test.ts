@@ -1,4 +1,4 @@
-import { dailyCallConformance } from '@balsa/kv/conformance'
+import { dailyCallConformance } from '@balsa/kv/internal'
 import { describe, expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 

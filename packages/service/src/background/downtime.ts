@@ -6,8 +6,8 @@
  * The peer call "clock" has an empty request, and the response is a varint of Unix ms.
  */
 import { type Command, encodeCommand, MAX_CLOCK_SKEW_MS, requiredVersion } from '@balsa/machine/internal'
-import { ByteReader, ByteWriter, type MemberId, type Timer } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import type { MemberId, Timer } from '@balsa/raft'
+import { ByteReader, ByteWriter, hasRule } from '@balsa/raft/internal'
 import type { ServiceSettings } from '../service-options.js'
 
 const METHOD = 'clock'

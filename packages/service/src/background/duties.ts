@@ -1,6 +1,6 @@
 import { type LeaderDuty, Upkeep } from '@balsa/machine/internal'
-import { type Configuration, invariant, isDamage, type MemberId } from '@balsa/raft'
-import { FAIL, LostLogError } from '@balsa/raft/internal'
+import type { Configuration, MemberId } from '@balsa/raft'
+import { FAIL, invariant, isDamage, LostLogError } from '@balsa/raft/internal'
 import type { PeerClient } from '../peers/peer-client.js'
 import { errorFields } from '../ports/logger.js'
 import type { ServiceSettings } from '../service-options.js'

@@ -7,8 +7,17 @@
  * Only members of release 0.5.0 send 0 and read the response.
  */
 import { addsData, decodeCommand, type KvStateMachine } from '@balsa/machine/internal'
-import { BalsaError, ByteReader, ByteWriter, type Clock, formatId, invariant, type MemberId, type Replica } from '@balsa/raft'
-import { FAIL, type SpaceKeeper, type SpaceNeed, type SpaceUser, StorageEvent } from '@balsa/raft/internal'
+import { BalsaError, type Clock, formatId, type MemberId, type Replica } from '@balsa/raft'
+import {
+  ByteReader,
+  ByteWriter,
+  FAIL,
+  invariant,
+  type SpaceKeeper,
+  type SpaceNeed,
+  type SpaceUser,
+  StorageEvent,
+} from '@balsa/raft/internal'
 import type { Logger } from '../ports/logger.js'
 
 export interface EarlyCompactionOptions {

@@ -11,7 +11,8 @@ import {
   type Watches,
   type WatchRequest,
 } from '@balsa/machine/internal'
-import { type Clock, messageOf, type Timer } from '@balsa/raft'
+import type { Clock, Timer } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 
 export class Watch {
   readonly id: bigint

@@ -1,6 +1,7 @@
-import { ServerConnection } from '@balsa/client'
-import type { StoreAnswer } from '@balsa/kv'
-import { BalsaError, type Clock, type Crc32, type Dialer, formatId, type Timer } from '@balsa/raft'
+import { ServerConnection } from '@balsa/client/internal'
+import type { StoreAnswer } from '@balsa/kv/internal'
+import { BalsaError, type Clock, type Crc32, formatId, type Timer } from '@balsa/raft'
+import type { Dialer } from '@balsa/raft/internal'
 import type { Authenticator } from '../ports/authenticator.js'
 import type { PeerRequest } from '../peers/peer-protocol.js'
 

@@ -15,17 +15,8 @@ import {
   wireError,
   writeResponse,
 } from '@balsa/machine/internal'
-import {
-  BalsaError,
-  ByteWriter,
-  CLIENT_MAGIC,
-  type Clock,
-  commonVersion,
-  type Crc32,
-  FrameDecoder,
-  type Random,
-  type Timer,
-} from '@balsa/raft'
+import { BalsaError, type Clock, type Crc32, type Random, type Timer } from '@balsa/raft'
+import { ByteWriter, CLIENT_MAGIC, commonVersion, FrameDecoder } from '@balsa/raft/internal'
 import { GATE } from '../access-gate.js'
 import { ReadThrottle } from '../flow/read-throttle.js'
 import type { RequestHolder, RequestMemory } from '../flow/request-memory.js'

@@ -8,7 +8,8 @@ import {
   type QueryCaller,
   type WriteRequest,
 } from '@balsa/machine/internal'
-import { asMemberId, BalsaError, ManualClock, type ReadOptions, type ReplicaStatus, ZERO_INDEX } from '@balsa/raft'
+import { asMemberId, BalsaError, ManualClock, type ReadOptions, type ReplicaStatus } from '@balsa/raft'
+import { ZERO_INDEX } from '@balsa/raft/internal'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { DEFAULT_REQUEST_LIMITS } from '../store/request-limits.js'
 import { MemberRequests, type MemberRequestsOptions, RELAY } from './request-handler.js'

@@ -1,6 +1,5 @@
 import { encodeCommand, keyFromString } from '@balsa/machine/internal'
-import type { PacketView } from '@balsa/raft'
-import { MESSAGE_TYPES, replicaMessageType } from '@balsa/raft/internal'
+import { MESSAGE_TYPES, type PacketView, replicaMessageType } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 import { PeerClient } from './peer-client.js'

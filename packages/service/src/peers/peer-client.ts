@@ -1,4 +1,5 @@
-import type { MemberStatus, StoreAnswer } from '@balsa/kv'
+import type { MemberStatus } from '@balsa/kv'
+import type { StoreAnswer } from '@balsa/kv/internal'
 import {
   type AdminAnswer,
   type AdminRequest,

@@ -7,7 +7,8 @@
  * The callee authorizes the user again. The caller may lag, or be a witness, which does not know that authentication is enabled.
  */
 import { type AdminRequest, decodeRequest, type Principal, type ServerResponse, writeRequest, writeResponse } from '@balsa/machine/internal'
-import { BalsaError, ByteReader, ByteWriter, FRAME_HEADER_BYTES, type Replica } from '@balsa/raft'
+import { BalsaError, type Replica } from '@balsa/raft'
+import { ByteReader, ByteWriter, FRAME_HEADER_BYTES } from '@balsa/raft/internal'
 import type { RequestHandler } from '../native/handler.js'
 
 export const PEER_METHOD = 'service'

@@ -1,4 +1,4 @@
-import type { Connection, ConnectionHandlers } from '@balsa/raft'
+import type { Connection, ConnectionHandlers } from '@balsa/raft/internal'
 import type { Pausable } from '../flow/read-throttle.js'
 
 /** The server's end of a client connection. `close` flushes the buffered output before closing. */

@@ -3,7 +3,8 @@
  * adding a log entry. The session table would discard the duplicate too, but only after every member had written it to disk.
  */
 import { bytesEqual, type WriteStamp } from '@balsa/machine/internal'
-import { BalsaError, type Clock, invariant, NumberMap, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { invariant, NumberMap } from '@balsa/raft/internal'
 
 /** The minimum interval between scans for expired callers. A deadline may fire this much late. */
 const SCAN_INTERVAL_MS = 50

@@ -4,7 +4,8 @@
  * key by the local clock instead could make it reappear, on another member or after a renewal that is still in flight.
  */
 import type { GetQuery, KvStateMachine } from '@balsa/machine/internal'
-import { BalsaError, type Clock, retryCall } from '@balsa/raft'
+import { BalsaError, type Clock } from '@balsa/raft'
+import { retryCall } from '@balsa/raft/internal'
 import type { MemberStore, ReadOptions } from './member-store.js'
 
 type ReadTime = NonNullable<GetQuery['time']>

@@ -1,6 +1,7 @@
 import { Client } from '@balsa/client'
 import type { JobPorts } from '@balsa/kv/internal'
-import { type Clock, type Connection, crc32, type Dialer } from '@balsa/raft'
+import { type Clock, crc32 } from '@balsa/raft'
+import type { Connection, Dialer } from '@balsa/raft/internal'
 import type { SimStreams } from '../network/sim-streams.js'
 import { MemberClock } from '../world/member-clock.js'
 import type { EventOwner, ScheduledEvent } from '../world/scheduler.js'

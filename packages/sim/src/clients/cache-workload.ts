@@ -1,6 +1,5 @@
-import { ServerConnection } from '@balsa/client'
-import { LocalBackend, type LocalChannel, SessionStore } from '@balsa/kv'
-import { CachingBackend, type ImmediateQuery } from '@balsa/kv/internal'
+import { ServerConnection } from '@balsa/client/internal'
+import { CachingBackend, type ImmediateQuery, LocalBackend, type LocalChannel, SessionStore } from '@balsa/kv/internal'
 import type { KvAnswer } from '@balsa/machine/internal'
 import { BalsaError, crc32, SeededRandom } from '@balsa/raft'
 import { hasRule, READ_AT_ONCE } from '@balsa/raft/internal'

@@ -8,7 +8,7 @@ import {
 } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
-import type { StoreCallOptions } from '@balsa/service'
+import type { StoreCallOptions } from '@balsa/service/internal'
 import type { KvMember, KvMembers } from '../world/kv-members.js'
 import { cancel } from '../world/scheduler.js'
 import { asError, Violation } from '../world/violation.js'

@@ -1,7 +1,8 @@
 /** The last phase of a run, after its history is checked: the cluster is re-created while clients are still running. */
 import type { Client } from '@balsa/client'
 import { CLIENT_NONCE_BYTES } from '@balsa/machine/internal'
-import { BalsaError, invariant } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { recreate, type Recreation, takeImage } from '../faults/recreate.js'
 import { violate } from '../invariants/violate.js'
 import { converged } from '../swarm/convergence.js'

@@ -1,12 +1,5 @@
-import {
-  type AppliedCommand,
-  BalsaError,
-  type Replica,
-  SessionMachine,
-  type SessionOutcome,
-  SessionProposer,
-  type StateMachine,
-} from '@balsa/raft'
+import { type AppliedCommand, BalsaError, type Replica, type StateMachine } from '@balsa/raft'
+import { SessionMachine, type SessionOutcome, SessionProposer } from '@balsa/raft/internal'
 import { violate } from '../invariants/violate.js'
 import type { Life, Service } from '../world/sim-member.js'
 import { sleep } from '../world/waiting.js'

@@ -2,7 +2,8 @@
  * Tests locks of embedded stores in a simulated cluster. Every member's process competes for one lock while it is paused, crashed and
  * partitioned.
  */
-import { type EmbeddedReplica, EmbeddedStore, type Held } from '@balsa/kv'
+import type { Held } from '@balsa/kv'
+import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv/internal'
 import { KvStateMachine, Upkeep } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 /** Tests a range deletion that takes each member many election timeouts to apply. */
-import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv'
+import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv/internal'
 import { KvStateMachine } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'

@@ -2,7 +2,7 @@
  * Tests a watch of all keys on every member of a simulated cluster, through crashes, pauses, partitions, leader changes and snapshot
  * transfers.
  */
-import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv'
+import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv/internal'
 import { KvStateMachine, Upkeep } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-import { type HardState, ZERO_TERM } from '@balsa/raft'
+import { type HardState, ZERO_TERM } from '@balsa/raft/internal'
 import type { SimFile } from './sim-file.js'
 
 const CONTINUED = 2

@@ -1,5 +1,5 @@
-import { type BalsaError, type DurableStorage, isDamage } from '@balsa/raft'
-import { DamagedIdentityError, type MemberPorts, UnrepairableError } from '@balsa/raft/internal'
+import type { BalsaError, DurableStorage } from '@balsa/raft'
+import { DamagedIdentityError, isDamage, type MemberPorts, UnrepairableError } from '@balsa/raft/internal'
 import type { Life, SimMember } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 

@@ -1,5 +1,6 @@
 import { Engine, type EngineFiles, type EngineLimits, EnginePatcher, findRewind, quarantineFiles, rewind } from '@balsa/engine/internal'
-import { crc32, type FileSystem, type SeededRandom, type StatePatcher } from '@balsa/raft'
+import { crc32, type FileSystem, type SeededRandom } from '@balsa/raft'
+import type { StatePatcher } from '@balsa/raft/internal'
 import { checkBehindLog } from '../invariants/durable-state.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 

@@ -1,4 +1,5 @@
-import { crc32, type HardState, asMemberId, asTerm } from '@balsa/raft'
+import { crc32, asMemberId, asTerm } from '@balsa/raft'
+import type { HardState } from '@balsa/raft/internal'
 
 /**
  * An independent parser of the log's disk format, which the engine's record.ts and segment.ts define. Invariants use it to read the

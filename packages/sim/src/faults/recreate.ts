@@ -1,5 +1,6 @@
 import { rebaseSnapshot } from '@balsa/machine/internal'
-import { crc32, foundFromState, invariant } from '@balsa/raft'
+import { crc32 } from '@balsa/raft'
+import { foundFromState, invariant } from '@balsa/raft/internal'
 import { DiskPort } from '../disk/disk-port.js'
 import type { KvMembers } from '../world/kv-members.js'
 import type { SimMember } from '../world/sim-member.js'

@@ -2,6 +2,7 @@
 export { AppInstance } from '../clients/app-instance.js'
 export { invariantsOf } from '../invariants/index.js'
 export { SimStreams } from '../network/sim-streams.js'
+export type { SeedReport } from '../swarm/run-seed.js'
 export { MACHINE_HOST, type MachineHost, type StartedMachine } from '../test-cluster/machine-host.js'
 export { traceOf } from '../test-cluster/test-cluster.js'
 export { exactSettle } from '../world/exact-settle.js'

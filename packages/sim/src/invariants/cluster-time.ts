@@ -1,4 +1,4 @@
-import { type Effects, EntryType, type RaftCore } from '@balsa/raft'
+import { type Effects, EntryType, type RaftCore } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'

@@ -1,4 +1,4 @@
-import type { Effects, Input, RaftCore } from '@balsa/raft'
+import type { Effects, Input, RaftCore } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'

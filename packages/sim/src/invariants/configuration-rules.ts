@@ -1,14 +1,5 @@
-import {
-  type Configuration,
-  decodeConfiguration,
-  type Effects,
-  encodeConfiguration,
-  EntryType,
-  type Input,
-  type LogIndex,
-  type MemberId,
-  type RaftCore,
-} from '@balsa/raft'
+import type { Configuration, LogIndex, MemberId } from '@balsa/raft'
+import { decodeConfiguration, type Effects, encodeConfiguration, EntryType, type Input, type RaftCore } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 import type { Ledger } from './ledger.js'

@@ -1,4 +1,5 @@
-import type { Configuration, Input, LogIndex, RaftCore } from '@balsa/raft'
+import type { Configuration, LogIndex } from '@balsa/raft'
+import type { Input, RaftCore } from '@balsa/raft/internal'
 import type { Before, Observer } from '../world/observer.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'

@@ -1,4 +1,5 @@
-import type { LogIndex, Message, RaftCore } from '@balsa/raft'
+import type { LogIndex, Message } from '@balsa/raft'
+import type { RaftCore } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'

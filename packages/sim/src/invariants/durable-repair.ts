@@ -1,4 +1,5 @@
-import type { Message, RaftCore, RequestVote } from '@balsa/raft'
+import type { Message } from '@balsa/raft'
+import type { RaftCore, RequestVote } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 import type { Ledger } from './ledger.js'

@@ -1,4 +1,5 @@
-import { asIndex, type Effects, type Input, type Message, type RaftCore } from '@balsa/raft'
+import { asIndex, type Message } from '@balsa/raft'
+import type { Effects, Input, RaftCore } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { isSame, type Ledger } from './ledger.js'

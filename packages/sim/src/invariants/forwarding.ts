@@ -1,5 +1,12 @@
-import type { Effects, Input, RaftCore } from '@balsa/raft'
-import { decodeReplicaMessage, type Forward, type ForwardResponse, replicaMessageType } from '@balsa/raft/internal'
+import {
+  decodeReplicaMessage,
+  type Effects,
+  type Forward,
+  type ForwardResponse,
+  type Input,
+  type RaftCore,
+  replicaMessageType,
+} from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'

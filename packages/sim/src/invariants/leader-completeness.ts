@@ -1,4 +1,5 @@
-import type { Effects, Input, LogIndex, RaftCore } from '@balsa/raft'
+import type { LogIndex } from '@balsa/raft'
+import type { Effects, Input, RaftCore } from '@balsa/raft/internal'
 import type { Before, Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import type { Ledger } from './ledger.js'

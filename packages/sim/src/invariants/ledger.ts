@@ -1,4 +1,4 @@
-import { EntryType } from '@balsa/raft'
+import { EntryType } from '@balsa/raft/internal'
 
 /** An entry that some member has written. The ledger records all such entries by index, and which of them were committed. */
 export interface KnownEntry {

@@ -1,4 +1,4 @@
-import type { Effects, RaftCore } from '@balsa/raft'
+import type { Effects, RaftCore } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { bytesOf, hashHead, isSame, type Ledger } from './ledger.js'

@@ -1,6 +1,7 @@
 /** Drills with a hung disk or a slow link. Like those of liveness.ts, they run last, on a converged cluster, and are not healed. */
 import { decodeCommand, encodeCommand, type WriteCommand } from '@balsa/machine/internal'
-import { asIndex, EntryType } from '@balsa/raft'
+import { asIndex } from '@balsa/raft'
+import { EntryType } from '@balsa/raft/internal'
 import { describeMembers } from '../swarm/convergence.js'
 import type { Plan } from '../swarm/plan.js'
 import type { KvMember } from '../world/kv-members.js'

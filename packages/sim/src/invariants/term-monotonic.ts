@@ -1,4 +1,4 @@
-import type { Input, RaftCore } from '@balsa/raft'
+import type { Input, RaftCore } from '@balsa/raft/internal'
 import type { Before, Observer } from '../world/observer.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 import { violate } from './violate.js'

@@ -1,5 +1,5 @@
 import { decodeCommand, requiredVersion } from '@balsa/machine/internal'
-import { type Effects, EntryType, type RaftCore } from '@balsa/raft'
+import { type Effects, EntryType, type RaftCore } from '@balsa/raft/internal'
 import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'

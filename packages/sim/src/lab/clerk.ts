@@ -1,5 +1,6 @@
+import type { KeyMetadata } from '@balsa/kv'
+import type { SessionStore } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
-import type { KeyMetadata, SessionStore } from '@balsa/kv'
 import type { VersionedInput, VersionedOutput } from '../checker/index.js'
 import { type DigestInput, type DigestOutput, EMPTY_DIGEST, extendDigest } from './digest-register.js'
 import type { History } from './history.js'

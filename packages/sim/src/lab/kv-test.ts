@@ -1,4 +1,4 @@
-import { SessionStore } from '@balsa/kv'
+import { SessionStore } from '@balsa/kv/internal'
 import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
 import type { VersionedInput, VersionedOutput } from '../checker/index.js'
 import { ClassicClerk, VersionedClerk } from './clerk.js'

@@ -1,4 +1,4 @@
-import type { StoreAnswer } from '@balsa/kv'
+import type { StoreAnswer } from '@balsa/kv/internal'
 import { decodeRequest, wireError } from '@balsa/machine/internal'
 import { BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'

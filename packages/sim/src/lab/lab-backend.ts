@@ -1,5 +1,5 @@
-import { LeaderFinder } from '@balsa/client'
-import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest, WatchAttempt } from '@balsa/kv'
+import { LeaderFinder } from '@balsa/client/internal'
+import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest, WatchAttempt } from '@balsa/kv/internal'
 import { decodeResponse, errorFromWire } from '@balsa/machine/internal'
 import { BalsaError, type ManualClock, type SeededRandom } from '@balsa/raft'
 import { encodeClientRequest } from './kv-server.js'

@@ -1,12 +1,5 @@
-import {
-  BalsaError,
-  type Lane,
-  type Member,
-  type MemberId,
-  MESSAGE_TYPE_CODES as Kind,
-  type Transport,
-  type TransportHandlers,
-} from '@balsa/raft'
+import { BalsaError, type Lane, type Member, type MemberId, type Transport, type TransportHandlers } from '@balsa/raft'
+import { MESSAGE_TYPE_CODES as Kind } from '@balsa/raft/internal'
 import type { LabNetwork, Link, RpcServer } from './network.js'
 
 /**

@@ -1,4 +1,5 @@
-import { asIndex, asTerm, type Entry, EntryType, foundingConfiguration, type SnapshotMeta } from '@balsa/raft'
+import { asIndex, asTerm, foundingConfiguration, type SnapshotMeta } from '@balsa/raft'
+import { type Entry, EntryType } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { LabStorage, Persister } from './persister.js'
 

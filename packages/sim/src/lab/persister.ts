@@ -1,20 +1,15 @@
+import { asIndex, BalsaError, type Configuration, type LogIndex, type SnapshotMeta, type Storage } from '@balsa/raft'
 import {
-  asIndex,
-  BalsaError,
-  type Configuration,
   type Entry,
   EntryType,
   type HardState,
   invariant,
-  type LogIndex,
   type PersistEffect,
   type SnapshotDescription,
-  type SnapshotMeta,
   type SnapshotStore,
-  type Storage,
   ZERO_INDEX,
   ZERO_TERM,
-} from '@balsa/raft'
+} from '@balsa/raft/internal'
 
 /** The size of an entry's record in the production log, without its payload. */
 const ENTRY_RECORD_BYTES = 41

@@ -1,4 +1,4 @@
-import type { IncarnationTable } from '@balsa/raft'
+import type { IncarnationTable } from '@balsa/raft/internal'
 
 /** Why a peer refuses a member: it was removed, or its disk has changed since the peer first connected to it. */
 export type Refusal = 'REMOVED' | 'DISK_REPLACED'

@@ -2,8 +2,16 @@
  * Which members can open a connection to which, for runs in which addresses matter. As in the TCP transport, a member dials the addresses
  * in its log and its list, except former ones, and the address that a caller advertises.
  */
-import { commonVersion, type Member, type Transport } from '@balsa/raft'
-import { Claimants, entryOf, type FormerAddressPorts, formerAddresses, mayRequestDial, type PeerState } from '@balsa/raft/internal'
+import type { Member, Transport } from '@balsa/raft'
+import {
+  Claimants,
+  commonVersion,
+  entryOf,
+  formerAddresses,
+  type FormerAddressPorts,
+  mayRequestDial,
+  type PeerState,
+} from '@balsa/raft/internal'
 import type { SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 

@@ -1,4 +1,5 @@
-import { asMemberId, crc32, IncarnationTable, MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { asMemberId, crc32, MemoryFileSystem, SeededRandom } from '@balsa/raft'
+import { IncarnationTable } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { Coverage } from '../world/coverage.js'
 import { type EventOwner, Scheduler } from '../world/scheduler.js'

@@ -1,18 +1,5 @@
-import {
-  commonVersion,
-  isReplicaMessage,
-  PEER_PROTOCOL,
-  type VersionRange,
-  type Lane,
-  LANES,
-  type Member,
-  type MemberId,
-  type MessageType,
-  type SeededRandom,
-  type Transport,
-  type TransportHandlers,
-} from '@balsa/raft'
-import { MESSAGE_TYPES } from '@balsa/raft/internal'
+import type { VersionRange, Lane, Member, MemberId, MessageType, SeededRandom, Transport, TransportHandlers } from '@balsa/raft'
+import { commonVersion, isReplicaMessage, LANES, MESSAGE_TYPES, PEER_PROTOCOL } from '@balsa/raft/internal'
 import type { Coverage } from '../world/coverage.js'
 import type { Admission, Refusal } from './admission.js'
 import type { Dialing } from './dialing.js'

@@ -1,4 +1,5 @@
-import type { Connection, ConnectionHandlers, Dialer, SeededRandom } from '@balsa/raft'
+import type { SeededRandom } from '@balsa/raft'
+import type { Connection, ConnectionHandlers, Dialer } from '@balsa/raft/internal'
 import type { Coverage } from '../world/coverage.js'
 import type { EventOwner, Scheduler } from '../world/scheduler.js'
 

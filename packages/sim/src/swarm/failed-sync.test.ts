@@ -1,4 +1,5 @@
-import { asIndex, asMemberId, asTerm, crc32, DurableStorage, EntryType, foundingConfiguration, SeededRandom } from '@balsa/raft'
+import { asIndex, asMemberId, asTerm, crc32, DurableStorage, foundingConfiguration, SeededRandom } from '@balsa/raft'
+import { EntryType } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { type DiskHooks, DiskPort } from '../disk/disk-port.js'
 import { SimDisk } from '../disk/sim-disk.js'

@@ -1,5 +1,5 @@
-import type { InputType, Role } from '@balsa/raft'
-import { MESSAGE_TYPES } from '@balsa/raft/internal'
+import type { Role } from '@balsa/raft'
+import { type InputType, MESSAGE_TYPES } from '@balsa/raft/internal'
 import { FAULTS } from './plan.js'
 
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']

@@ -1,5 +1,6 @@
 import type { KvStateMachineOptions } from '@balsa/machine/internal'
-import { messageOf, SeededRandom } from '@balsa/raft'
+import { SeededRandom } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { CompetingUpdates } from '../clients/competing-updates.js'
 import { StoreWorkload } from '../clients/store-workload.js'
 import { Workload } from '../clients/workload.js'

@@ -1,5 +1,6 @@
 import type { CommandResult } from '@balsa/machine/internal'
-import { type AppliedCommand, type Effects, EntryType, type Input, type Message, type RaftCore } from '@balsa/raft'
+import type { AppliedCommand, Message } from '@balsa/raft'
+import { type Effects, EntryType, type Input, type RaftCore } from '@balsa/raft/internal'
 import type { Ledger } from '../invariants/ledger.js'
 import type { Before, Observer } from '../world/observer.js'
 import type { Life, SimMember } from '../world/sim-member.js'

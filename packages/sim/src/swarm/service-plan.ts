@@ -1,5 +1,5 @@
 import type { SeededRandom } from '@balsa/raft'
-import type { Forwarding } from '@balsa/service'
+import type { Forwarding } from '@balsa/service/internal'
 import { type Recreation, RECREATIONS } from '../faults/recreate.js'
 import type { Plan, Profile } from './plan.js'
 

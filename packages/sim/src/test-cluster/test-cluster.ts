@@ -1,12 +1,9 @@
 import {
   BalsaError,
   type CallOptions,
-  checkOptions,
   type Clock,
   type CoreOptions,
   type MembershipChange,
-  messageOf,
-  type OptionKinds,
   type ProposeOptions,
   type Random,
   type ReplicaLimits,
@@ -15,6 +12,7 @@ import {
   type SnapshotPolicy,
   type StateMachine,
 } from '@balsa/raft'
+import { checkOptions, messageOf, type OptionKinds } from '@balsa/raft/internal'
 import { invariantsOf } from '../invariants/index.js'
 import { type NetworkConditions } from '../network/sim-network.js'
 import { converged, describeMembers } from '../swarm/convergence.js'

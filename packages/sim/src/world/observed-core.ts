@@ -1,20 +1,14 @@
+import type { Configuration, LogIndex, MemberId, Message, Role, SnapshotMeta, Term } from '@balsa/raft'
 import {
-  type Configuration,
   type ConsensusCore,
   type Effects,
   type Entry,
   type Health,
   type Input,
-  type LogIndex,
-  type MemberId,
-  type Message,
   NO_EFFECTS,
   type PeerProgress,
   type RaftCore,
-  type Role,
-  type SnapshotMeta,
-  type Term,
-} from '@balsa/raft'
+} from '@balsa/raft/internal'
 import type { Before } from './observer.js'
 import type { Life } from './sim-member.js'
 import type { Rows } from './tables.js'

@@ -1,4 +1,5 @@
-import type { AppliedCommand, Effects, Input, Message, RaftCore, Role } from '@balsa/raft'
+import type { AppliedCommand, Message, Role } from '@balsa/raft'
+import type { Effects, Input, RaftCore } from '@balsa/raft/internal'
 import type { Life, SimMember } from './sim-member.js'
 
 /** A core's state before a step. */

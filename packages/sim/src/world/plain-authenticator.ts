@@ -1,6 +1,5 @@
 import { type Guard, refusalError } from '@balsa/machine/internal'
-import type { Authenticator, MemberService } from '@balsa/service'
-import { GATE } from '@balsa/service/internal'
+import { type Authenticator, GATE, type MemberService } from '@balsa/service/internal'
 
 /** An Authenticator without cryptography. It accepts every known user, and a token is the user's name with a prefix. */
 export function plainAuthenticator(guard: Guard, service: () => MemberService): Authenticator {

@@ -3,7 +3,6 @@ import {
   asMemberId,
   BalsaError,
   type Configuration,
-  type IncarnationTable,
   type Member,
   type MemberId,
   type Replica,
@@ -12,7 +11,7 @@ import {
   type StateMachine,
   type Transport,
 } from '@balsa/raft'
-import { FAIL, type SpaceKeeper, type StateKind, type TransportParts } from '@balsa/raft/internal'
+import { FAIL, type IncarnationTable, type SpaceKeeper, type StateKind, type TransportParts } from '@balsa/raft/internal'
 import { type DiskConditions, type DiskHooks, type DiskOperation, DiskPort } from '../disk/disk-port.js'
 import { SimDisk } from '../disk/sim-disk.js'
 import { SimRepair } from '../disk/sim-repair.js'

@@ -2,30 +2,23 @@
  * One process of a simulated member: the production lifecycle on simulated ports, from the bootstrap decision to the stop. The invariants
  * follow one state machine per `Life`, so each repair or reopening within the process begins a new `Life`.
  */
-import {
-  asMemberId,
-  BalsaError,
-  type Clock,
-  crc32,
-  type FileSystem,
-  isDamage,
-  RaftCore,
-  type RepairEvent,
-  type TransportHandlers,
-} from '@balsa/raft'
+import { asMemberId, BalsaError, type Clock, crc32, type FileSystem, type TransportHandlers } from '@balsa/raft'
 import {
   type AnyStateMachine,
   BEFORE_INPUT,
   type BootstrapOptions,
-  type ClusterView,
   changesAtLeader,
+  type ClusterView,
   eventOf,
   findStartingPoint,
+  isDamage,
   Lifecycle,
   type MemberFront,
   type MemberNetwork,
   type MemberPorts,
   type PeerState,
+  RaftCore,
+  type RepairEvent,
   type RunContext,
   StorageEvent,
 } from '@balsa/raft/internal'

@@ -1,6 +1,7 @@
 /** Repairs corrupt values of an LMDB file in place, so that it can be converted. The next verification detects a torn repair. */
 import { type ByteString, type Table, TABLES } from '@balsa/machine/internal'
-import { type FileSystem, isDamage } from '@balsa/raft'
+import type { FileSystem } from '@balsa/raft'
+import { isDamage } from '@balsa/raft/internal'
 import { Slice } from '../../storage/slice.js'
 import { CHECKSUM_BYTES, checkedValue } from './checksum.js'
 import type { LmdbReader } from './lmdb-reader.js'

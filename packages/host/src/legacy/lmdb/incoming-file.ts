@@ -1,4 +1,5 @@
-import { type FileHandle, type IncomingState, isDamage } from '@balsa/raft'
+import type { FileHandle, IncomingState } from '@balsa/raft'
+import { isDamage } from '@balsa/raft/internal'
 import type { LmdbDirectory } from './lmdb-directory.js'
 import { LmdbReader } from './lmdb-reader.js'
 import { thenClose } from '../../storage/then-close.js'

@@ -8,7 +8,8 @@
  *
  * Once CURRENT names the guard, an older release refuses the directory. Otherwise it would find no state and start a repair.
  */
-import { BalsaError, type FileSystem, quarantine } from '@balsa/raft'
+import { BalsaError, type FileSystem } from '@balsa/raft'
+import { quarantine } from '@balsa/raft/internal'
 import { bareMetaPage } from './page-format.js'
 import { DATA_VERSION } from './raw-file.js'
 

@@ -1,5 +1,5 @@
-import { BalsaError, type FileHandle, invariant } from '@balsa/raft'
-import { codeOf } from '@balsa/raft/internal'
+import { BalsaError, type FileHandle } from '@balsa/raft'
+import { codeOf, invariant } from '@balsa/raft/internal'
 import { damageIn, newerFormat } from './lmdb-errors.js'
 import { META_BYTES, META_PAGES, type Meta, NodeKind, PAGE_HEAD, PageKind, RawPage, readMeta, u64, viewOf } from './page-format.js'
 

@@ -1,6 +1,6 @@
 import { type RefusalCode, refusalError } from '@balsa/machine/internal'
-import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
-import { type CancelReason, PendingCall } from '@balsa/raft/internal'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { type CancelReason, invariant, PendingCall } from '@balsa/raft/internal'
 import type { Ticket } from '../order/ticket.js'
 import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'

@@ -1,4 +1,5 @@
-import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { offAbort, onAbort } from '@balsa/raft/internal'
 
 export interface WaitingLimits {
   readonly signal?: AbortSignal | undefined

@@ -1,5 +1,4 @@
-import { invariant } from '@balsa/raft'
-import { hasTimedOut, type Line, type PendingCall } from '@balsa/raft/internal'
+import { hasTimedOut, invariant, type Line, type PendingCall } from '@balsa/raft/internal'
 import type { ChainLink } from '../calls/chain-link.js'
 import type { Draft } from '../calls/draft.js'
 import type { Footprint, Span } from './footprint.js'

@@ -1,6 +1,7 @@
 /** Implements `increment`. It is one command, unless the cluster is too old for that, or is etcd. */
 import { type CommandResult, parseCounter, ttlRefusal } from '@balsa/machine/internal'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { checkCall } from '../calls/call-options.js'
 import { isUnavailable } from '../calls/commands.js'
 import { incrementResult } from '../calls/results.js'

@@ -6,8 +6,8 @@
  * Bob's update along, and reads all three of their keys at once. Cy shares no key with them, so his round runs beside theirs.
  */
 import { keyToString } from '@balsa/machine/internal'
-import { type BalsaError, invariant } from '@balsa/raft'
-import { CallMap, runningUpdateFunction } from '@balsa/raft/internal'
+import type { BalsaError } from '@balsa/raft'
+import { CallMap, invariant, runningUpdateFunction } from '@balsa/raft/internal'
 import type { CallOrder } from '../order/call-order.js'
 import type { Ticket } from '../order/ticket.js'
 import type { MultiStepEnvironment } from '../calls/budget.js'

@@ -1,5 +1,6 @@
 import { stringify } from '@balsa/machine/internal'
-import { BalsaError, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { unexpectedResponse } from '../calls/transactions.js'
 import { type JsonEvent, keyText, type KeyValue, type WatchEvent, type WatchOptions } from '../store-types.js'
 import { mapIterable, mapWatch } from './map-iterable.js'

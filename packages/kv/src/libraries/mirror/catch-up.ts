@@ -4,8 +4,8 @@
  * the client reads the selection's key count and newest put instead, which makes the server scan those keys.
  */
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
-import { BalsaError, offAbort, onAbort, type Timer } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { BalsaError, type Timer } from '@balsa/raft'
+import { hasRule, offAbort, onAbort } from '@balsa/raft/internal'
 import type { Selection } from '../../api/store-types.js'
 import type { Contents } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'

@@ -1,6 +1,7 @@
 /** The keys of a mirror. Every change is synchronous, so a reader sees all of a transaction or none of it. */
 import { keyToString } from '@balsa/machine/internal'
-import { BalsaError, type Clock, invariant } from '@balsa/raft'
+import { BalsaError, type Clock } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import type { KeyValue } from '../../api/store-types.js'
 import type { KeyTtl, KeyTtls } from './key-ttls.js'
 import type { MirrorChange } from './types.js'

@@ -4,9 +4,10 @@
  */
 import type { Socket } from 'node:net'
 import { NodeClock, NodeRandom } from '@balsa/host'
-import type { LocalChannel } from '@balsa/kv'
+import type { LocalChannel } from '@balsa/kv/internal'
 import { Incarnation } from '@balsa/machine/internal'
-import { BalsaError, type Connection, type ConnectionHandlers, messageOf } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { type Connection, type ConnectionHandlers, messageOf } from '@balsa/raft/internal'
 import { FileLedger } from '../lock-ledger.js'
 import type { MemberHandle } from '../managed-store.js'
 import type { ManagementRequest } from '../management.js'

@@ -1,5 +1,4 @@
 import type { MemberStatus, MemberSummary } from '@balsa/kv'
-import { type ReplicaEvent, type Timer, toPublicId } from '@balsa/raft'
 import {
   type EventInit,
   type EventsRequest,
@@ -11,7 +10,9 @@ import {
   TransferEvent_Outcome,
 } from '@balsa/proto/balsa-v1'
 import type { AlarmMember } from '@balsa/proto/etcdserverpb'
-import { kindOf } from '@balsa/service'
+import type { ReplicaEvent, Timer } from '@balsa/raft'
+import { toPublicId } from '@balsa/raft/internal'
+import { kindOf } from '@balsa/service/internal'
 import { type Endpoint, serverStream, type Sink, unary } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { untilEnd } from '../etcd/stream-end.js'

@@ -1,5 +1,5 @@
 /** Describes the console's own calls to the JSON gateway. They have no protobuf form, and change with the page that the member serves. */
-import type { FieldType, MessageType, MethodType } from '@balsa/proto'
+import type { FieldType, MessageType, MethodType } from '@balsa/proto/internal'
 
 type Fields = Readonly<Record<string, Pick<FieldType, 'kind' | 'repeated' | 'optional' | 'message'>>>
 

@@ -5,7 +5,7 @@
  * of the page's last key: behind each folder, and where its queues would begin. Those parts go first, so a folder of a million sessions
  * delays the others by one page.
  */
-import { prefixRange } from '@balsa/kv'
+import { prefixRange } from '@balsa/kv/internal'
 import { boundsOf, type ByteString, keyFromString, PLAIN_RANGE, type RangeRequest } from '@balsa/machine/internal'
 import type { Caller, Endpoint } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'

@@ -1,7 +1,7 @@
 import { Permission_Type } from '@balsa/proto/authpb'
 import { AuthService as AuthMethods } from '@balsa/proto/etcdserverpb'
+import { GuardedStore } from '@balsa/service/internal'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { GuardedStore } from '@balsa/service'
 import { Authenticator } from '../../auth/authenticator.js'
 import { openJwtTokens } from '../../auth/jwt-tokens.js'
 import { pemFile } from '../../tls.test-support.js'

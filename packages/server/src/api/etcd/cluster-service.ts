@@ -1,7 +1,5 @@
-import { type HostPort, parseAddress, preferredAddresses } from '@balsa/host'
-import { sameAddress } from '@balsa/host/internal'
+import { type HostPort, parseAddress, preferredAddresses, sameAddress } from '@balsa/host/internal'
 import type { MemberSummary } from '@balsa/kv'
-import { asMemberId, BalsaError, type MembershipChange, toPublicId } from '@balsa/raft'
 import {
   ClusterService as ClusterMethods,
   type MemberAddRequest,
@@ -17,6 +15,8 @@ import {
   type MemberUpdateResponseInit,
   type ResponseHeaderInit,
 } from '@balsa/proto/etcdserverpb'
+import { asMemberId, BalsaError, type MembershipChange } from '@balsa/raft'
+import { toPublicId } from '@balsa/raft/internal'
 import { type Endpoint, unary } from './endpoint.js'
 import { etcdError, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'

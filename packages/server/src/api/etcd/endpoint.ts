@@ -1,8 +1,8 @@
 /** A transport-independent view of API calls. Handlers receive and return messages, whether they travel over gRPC or as JSON. */
+import { MAX_REQUEST_FIELDS, type MessageType, type MethodType, Reader } from '@balsa/proto/internal'
 import { BalsaError } from '@balsa/raft'
 import type { Method, MethodTable, ServerCall, StreamingCall } from '../../transport/grpc/method.js'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
-import { MAX_REQUEST_FIELDS, type MessageType, type MethodType, Reader } from '@balsa/proto'
 import { etcdError } from './errors.js'
 
 export interface Caller {

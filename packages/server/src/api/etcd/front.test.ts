@@ -18,7 +18,7 @@ import {
   type PutRequestInit,
 } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
-import { DEFAULT_REQUEST_LIMITS, GuardedStore } from '@balsa/service'
+import { DEFAULT_REQUEST_LIMITS, GuardedStore } from '@balsa/service/internal'
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createHttpServer } from '../../listener/http.js'

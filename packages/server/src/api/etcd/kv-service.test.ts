@@ -1,6 +1,4 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { BalsaError, ManualClock } from '@balsa/raft'
-import { DEFAULT_REQUEST_LIMITS } from '@balsa/service'
 import {
   Compare_CompareResult as Result,
   Compare_CompareTarget as Target,
@@ -34,6 +32,8 @@ import {
   type TxnRequestInit,
   type TxnResponse,
 } from '@balsa/proto/etcdserverpb'
+import { BalsaError, ManualClock } from '@balsa/raft'
+import { DEFAULT_REQUEST_LIMITS } from '@balsa/service/internal'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { EncodedAnswer, type UnaryEndpoint } from './endpoint.js'
 import { ETCD_ERRORS, type EtcdErrorName } from './errors.js'

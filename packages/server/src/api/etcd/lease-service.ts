@@ -1,5 +1,4 @@
 import { behindKey, behindLease, isKeyLease } from '@balsa/machine/internal'
-import type { MessageType } from '@balsa/proto'
 import {
   LeaseLeasesResponseType,
   LeaseTimeToLiveResponseType,
@@ -14,6 +13,7 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
 } from '@balsa/proto/etcdserverpb'
+import type { MessageType } from '@balsa/proto/internal'
 import type { Random } from '@balsa/raft'
 import { GrpcCode } from '../../transport/grpc/status.js'
 import { bidi, type Caller, EncodedAnswer, type Endpoint, type Sink, unary } from './endpoint.js'

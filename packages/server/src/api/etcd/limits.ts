@@ -10,7 +10,7 @@ import {
   refusalOf,
   type WriteCommand,
 } from '@balsa/machine/internal'
-import { MAX_REQUEST_FIELDS } from '@balsa/proto'
+import { MAX_REQUEST_FIELDS } from '@balsa/proto/internal'
 import type { ErrorCode } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type { GrpcError } from '../../transport/grpc/status.js'

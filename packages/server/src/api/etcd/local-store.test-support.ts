@@ -2,7 +2,7 @@
 import type { MemberStatus } from '@balsa/kv'
 import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
 import { type AgedAnswer, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
-import { type ClientCommand, DEFAULT_REQUEST_LIMITS, type MemberStore, type ReadOptions } from '@balsa/service'
+import { type ClientCommand, DEFAULT_REQUEST_LIMITS, type MemberStore, type ReadOptions } from '@balsa/service/internal'
 import { Authenticator } from '../../auth/authenticator.js'
 import { EtcdMember, type EtcdMemberOptions } from './member.js'
 

@@ -1,6 +1,6 @@
 import type { TxnOutcome } from '@balsa/machine/internal'
-import { toJsonPieces, toJsonText } from '@balsa/proto'
 import { decodeTxnResponse, encodeTxnResponse, TxnResponseType } from '@balsa/proto/etcdserverpb'
+import { toJsonPieces, toJsonText } from '@balsa/proto/internal'
 import { expect, it } from 'vitest'
 import { encodeReadTxn, weightIn } from './long-txn.js'
 import { txnResponse } from './txn.js'

@@ -1,5 +1,4 @@
 import type { KeyEntry, OperationOutcome, TxnOutcome } from '@balsa/machine/internal'
-import { MessageParts } from '@balsa/proto'
 import {
   decodeRangeResponse,
   encodeRangeResponse,
@@ -7,7 +6,8 @@ import {
   type RangeResponse,
   type ResponseHeaderInit,
 } from '@balsa/proto/etcdserverpb'
-import { ByteWriter, invariant } from '@balsa/raft'
+import { MessageParts } from '@balsa/proto/internal'
+import { ByteWriter, invariant } from '@balsa/raft/internal'
 import { EncodedAnswer } from './endpoint.js'
 import { encodePairs } from './range.js'
 

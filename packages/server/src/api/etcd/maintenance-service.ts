@@ -19,7 +19,8 @@ import {
   type StatusResponseInit,
 } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'
-import { BalsaError, fromPublicId, toPublicId } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
+import { fromPublicId, toPublicId } from '@balsa/raft/internal'
 import { refuseBackupIfDiverged } from '@balsa/service/internal'
 import { GrpcError } from '../../transport/grpc/index.js'
 import { type Endpoint, serverStream, type Sink, unary } from './endpoint.js'

@@ -16,7 +16,8 @@ import {
   type WriteCommand,
 } from '@balsa/machine/internal'
 import { type AlarmMember, AlarmType, type ResponseHeaderInit } from '@balsa/proto/etcdserverpb'
-import { type AgedAnswer, BalsaError, type Clock, type Random, type ReplicaEvent, type Timer, toPublicId } from '@balsa/raft'
+import { type AgedAnswer, BalsaError, type Clock, type Random, type ReplicaEvent, type Timer } from '@balsa/raft'
+import { toPublicId } from '@balsa/raft/internal'
 import {
   allAlarms,
   type ClientCommand,
@@ -25,7 +26,7 @@ import {
   type MemberStore,
   type RequestLimits,
   type StoreCallOptions,
-} from '@balsa/service'
+} from '@balsa/service/internal'
 import type { Authenticator } from '../../auth/authenticator.js'
 import type { EtcdExportOptions } from '../../base/etcd-snapshot/export.js'
 import { rethrow, statusOfCode, statusOfError } from './errors.js'

@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import type { MemberStatus } from '@balsa/kv'
 import type { BackendDisk, KvStats } from '@balsa/machine/internal'
-import { toPublicId } from '@balsa/raft'
+import { toPublicId } from '@balsa/raft/internal'
 import type { MemberMetrics } from '../../base/metrics/member-metrics.js'
 import { formatValue, metricHeader } from '../../base/metrics/registry.js'
 import { ETCD_API_VERSION } from './version.js'

@@ -2,7 +2,7 @@
  * The wait queue of locks and elections. Each waiter has a key `name/lease`, and the oldest key is the holder. etcd's client-side recipes
  * use the same layout, so both kinds of client interoperate.
  */
-import { prefixRange } from '@balsa/kv'
+import { prefixRange } from '@balsa/kv/internal'
 import {
   type Compare,
   keyFromString,

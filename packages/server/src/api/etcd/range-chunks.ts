@@ -2,7 +2,7 @@
  * Reads a range in key order as a series of chunks, all at one revision. The next chunk is read only when the caller asks for it, and
  * nothing is pinned in between. So, as in etcd, a compaction past that revision fails the rest of the range.
  */
-import { restOf } from '@balsa/kv'
+import { restOf } from '@balsa/kv/internal'
 import { type KeyEntry, keyFromString, type KeyRange, type QueryCaller, type RangeAnswer, type RangeRequest } from '@balsa/machine/internal'
 import { rethrow } from './errors.js'
 import type { EtcdMember } from './member.js'

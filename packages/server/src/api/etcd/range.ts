@@ -10,7 +10,6 @@ import {
   type RangeResult,
   SORT_TARGETS,
 } from '@balsa/machine/internal'
-import { Writer } from '@balsa/proto'
 import {
   RangeRequest_SortOrder,
   type RangeRequest,
@@ -18,6 +17,7 @@ import {
   type ResponseHeaderInit,
   writeRangeResponse,
 } from '@balsa/proto/etcdserverpb'
+import { Writer } from '@balsa/proto/internal'
 import type { KeyValueInit } from '@balsa/proto/mvccpb'
 import { etcdError, statusOfCode } from './errors.js'
 

@@ -4,9 +4,8 @@ import {
   ServerReflectionService as ReflectionV1,
 } from '@balsa/proto/grpc-reflection-v1'
 import { ServerReflectionService as ReflectionV1Alpha } from '@balsa/proto/grpc-reflection-v1alpha'
-import { FILE_DESCRIPTORS } from '@balsa/proto'
+import { FILE_DESCRIPTORS, type FileDescriptor } from '@balsa/proto/internal'
 import { GrpcCode, type GrpcError } from '../../transport/grpc/status.js'
-import type { FileDescriptor } from '@balsa/proto'
 import { bidi, type Endpoint, type Sink } from './endpoint.js'
 import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'

@@ -8,7 +8,7 @@ import {
   newPutRequest,
 } from '@balsa/proto/etcdserverpb'
 import { asMemberId, BalsaError, SeededRandom, ManualClock } from '@balsa/raft'
-import type { Divergence, Suspect } from '@balsa/service'
+import type { Divergence, Suspect } from '@balsa/service/internal'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { ClusterService } from './cluster-service.js'
 import { ETCD_ERRORS } from './errors.js'

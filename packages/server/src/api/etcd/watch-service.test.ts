@@ -8,7 +8,7 @@ import {
   type WatchResponseInit,
 } from '@balsa/proto/etcdserverpb'
 import { BalsaError, type ManualClock } from '@balsa/raft'
-import { GuardedStore, type MemberStore } from '@balsa/service'
+import { GuardedStore, type MemberStore } from '@balsa/service/internal'
 import { Authenticator } from '../../auth/authenticator.js'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { etcdMember, LocalStore } from './local-store.test-support.js'

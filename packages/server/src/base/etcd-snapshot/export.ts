@@ -5,9 +5,10 @@
 import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { setImmediate as nextIteration } from 'node:timers/promises'
-import { openDataDirectory, openTables } from '@balsa/host'
+import { openDataDirectory } from '@balsa/host'
+import { openTables } from '@balsa/host/internal'
 import { type AuthState, type Backend, type BackendSnapshot, StateExport } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { BoltWriter } from './bolt-writer.js'
 import { bucketsOf } from './buckets.js'
 

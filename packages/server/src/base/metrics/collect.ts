@@ -2,7 +2,7 @@ import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { type JobTotals, jobTotals } from '@balsa/kv/internal'
 import { type KvStateMachine, type KvStats, saysFull } from '@balsa/machine/internal'
 import type { Clock, ReplicaStatus } from '@balsa/raft'
-import { kindOf, type KvReplica, type MemberService, sweepEvery } from '@balsa/service'
+import { kindOf, type KvReplica, type MemberService, sweepEvery } from '@balsa/service/internal'
 import { CONNECTION_PROTOCOLS, JOB_STATES, type MemberMetrics, MEMBERSHIP_KINDS, ROLES } from './member-metrics.js'
 
 export interface CollectSources {

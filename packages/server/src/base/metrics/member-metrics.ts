@@ -1,7 +1,7 @@
 /** Every metric of a member, declared in one place; docs/metrics.md is tested against it. */
 import type { MessageType, Role } from '@balsa/raft'
 import { MESSAGE_TYPES } from '@balsa/raft/internal'
-import { CUT_REASONS, OUTCOMES, REQUEST_TYPES } from '@balsa/service'
+import { CUT_REASONS, OUTCOMES, REQUEST_TYPES } from '@balsa/service/internal'
 import { PeerMetrics } from './peer-metrics.js'
 import { exponentialBounds, Registry } from './registry.js'
 

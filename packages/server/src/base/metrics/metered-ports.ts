@@ -12,8 +12,7 @@ import type {
   TransportHandlers,
   VersionRange,
 } from '@balsa/raft'
-import { replicaMessageType } from '@balsa/raft'
-import { MESSAGE_TYPES } from '@balsa/raft/internal'
+import { MESSAGE_TYPES, replicaMessageType } from '@balsa/raft/internal'
 import type { LateHeartbeats } from './late-heartbeats.js'
 import { type MemberMetrics, type MessageTypeName } from './member-metrics.js'
 

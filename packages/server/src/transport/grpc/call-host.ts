@@ -1,5 +1,5 @@
 import type { Clock } from '@balsa/raft'
-import { RequestMemory } from '@balsa/service'
+import { RequestMemory } from '@balsa/service/internal'
 import { GrpcMetrics } from '../../base/metrics/grpc-metrics.js'
 import type { GrpcLimits } from './limits.js'
 import { GrpcCode, GrpcError } from './status.js'

@@ -1,5 +1,5 @@
 import type { Timer } from '@balsa/raft'
-import { type RequestHolder, UNCOUNTED_BYTES } from '@balsa/service'
+import { type RequestHolder, UNCOUNTED_BYTES } from '@balsa/service/internal'
 import { Http2Code } from '../http2/errors.js'
 import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Remote, StreamConsumer } from '../http2/stream.js'

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '@balsa/raft'
-import { sweepEvery } from '@balsa/service'
+import { sweepEvery } from '@balsa/service/internal'
 import { Http2Connection, type Http2Handler } from '../http2/connection.js'
 import { Http2Code } from '../http2/errors.js'
 import type { HeaderBlock } from '../http2/header-block.js'

@@ -1,4 +1,4 @@
-import { Fifo } from '@balsa/raft'
+import { Fifo } from '@balsa/raft/internal'
 import type { GrpcError } from './status.js'
 
 interface Waiting {

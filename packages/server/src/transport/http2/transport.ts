@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { Scheduler } from '@balsa/machine/internal'
 import type { Clock, Timer } from '@balsa/raft'
-import { ReadThrottle } from '@balsa/service'
+import { ReadThrottle } from '@balsa/service/internal'
 import type { Http2Connection } from './connection.js'
 
 export interface TransportLimits {
