@@ -2,10 +2,13 @@
 /**
  * The test suites, in start order. Deadlines only catch hangs: each is at least twice the suite's time on two cores of the slowest known
  * machine, which has a third of the usual speed.
+ *
+ * A test file's name gives its tier. `npm test` runs a package's `NAME.test.ts`, and leaves `NAME.slow.test.ts`, which takes several
+ * seconds, to `npm run test:full`. `NAME.long.test.*` takes long and rarely fails, so only the soak and the nightly workflow run it.
  */
 import { join } from 'node:path'
 import { SUITES as COMPAT_SUITES } from '../tests/compat/suites.mjs'
-import { SLOW_SCENARIOS, SLOW_TESTS, SOAK_SCENARIOS, SOAK_TESTS } from './slow-tests.mjs'
+import { PACKAGES } from './layers.mjs'
 import { resumable } from './soak.mjs'
 import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
 
@@ -27,20 +30,41 @@ const NO_EXTRA_CAS = { NODE_EXTRA_CA_CERTS: '' }
 /** @param {string} name @param {...string} args */
 const script = (name, ...args) => [...NODE, `scripts/${name}.mjs`, ...args]
 
-/** The tests of the deterministic packages use no real clock, so a busy machine cannot fail them. @param {string} path */
-const hasVirtualTime = (path) => /^packages\/(client|engine|kv|playground|proto|raft|service|sim)\//.test(path)
-
-/** @param {readonly string[]} paths files, and folders that end in a slash */
-const excluding = (paths) => paths.map((path) => `--exclude=${path.replace(/\/$/, '/**')}`)
+const SLOW = '.slow.test.'
+const LONG = '.long.test.'
 
 /** @param {string} file */
-const isForSoak = (file) => SOAK_TESTS.includes(file)
+const isForSoak = (file) => file.includes(LONG)
 /** @param {string} file */
 const isForGate = (file) => !isForSoak(file)
-const SOAK_VITESTS = SOAK_TESTS.filter((path) => path.endsWith('.ts'))
 
-/** @param {readonly string[]} paths @param {number} timeoutMs for each test */
-const slowUnitTests = (paths, timeoutMs) => vitest([...paths, ...excluding(SOAK_VITESTS), `--testTimeout=${timeoutMs}`], VIRTUAL)
+/** @param {...string} tiers */
+const withoutTiers = (...tiers) => tiers.map((tier) => `--exclude=**/*${tier}ts`)
+/** @param {readonly string[]} folders */
+const withoutFolders = (folders) => folders.map((folder) => `--exclude=${folder}/**`)
+
+/** The tests of the deterministic packages and the playground use no real clock, so a busy machine cannot fail them. */
+const hasVirtualTime = (/** @type {import('./layers.mjs').Package} */ { name, isDeterministic }) => isDeterministic || name === 'playground'
+
+/** @param {boolean} isVirtual @param {number} timeoutMs for each test */
+function slowUnitTests(isVirtual, timeoutMs) {
+  const others = PACKAGES.filter((each) => hasVirtualTime(each) !== isVirtual).map(({ name }) => `packages/${name}`)
+  return vitest([SLOW, ...withoutFolders(others), `--testTimeout=${timeoutMs}`], VIRTUAL)
+}
+
+/** The course suites' scenarios that `npm test` leaves to `npm run test:full`, as filters of `npm run lab`. */
+const SLOW_SCENARIOS = ['kv-classic', 'Concurrent4B', 'ManyClients4', 'PersistPartition4B']
+
+/** The scenarios with over 20,000 RPCs each. Only the soak runs them. */
+const SOAK_SCENARIOS = [
+  'Basic3A',
+  'Concurrent3A',
+  'OneClient3A',
+  'ManyClients3',
+  'PersistPartition3A',
+  'Linearizable3',
+  'SnapshotRecover3B',
+]
 
 /** @param {...string} args */
 const lab = (...args) => script('lab', '--quiet', '--no-build', ...args)
@@ -51,7 +75,7 @@ const BUILD = { name: 'build', run: program(script('build')) }
 export const quickSuites = [
   BUILD,
   { name: 'lab', overlaps: true, run: program(lab('--skip', [...SLOW_SCENARIOS, ...SOAK_SCENARIOS].join()), VIRTUAL) },
-  { name: 'unit', run: vitest(['packages/', ...excluding([...SLOW_TESTS, ...SOAK_VITESTS])], { deadlineMs: 20 * minutes }) },
+  { name: 'unit', run: vitest(['packages/', ...withoutTiers(SLOW, LONG)], { deadlineMs: 20 * minutes }) },
 ]
 
 /**
@@ -65,18 +89,16 @@ export const fullSuites = [
   { name: 'sim-commit', overlaps: true, run: program(script('sim', '--no-build', '--from-commit', '--seeds', '10'), VIRTUAL) },
   { name: 'explore', overlaps: true, run: program(script('explore', '--no-build'), VIRTUAL) },
   { name: 'lab-slow', overlaps: true, run: program(lab('--filter', SLOW_SCENARIOS.join(), '--skip', SOAK_SCENARIOS.join()), VIRTUAL) },
-  { name: 'unit-virtual', overlaps: true, run: slowUnitTests(SLOW_TESTS.filter(hasVirtualTime), VIRTUAL.deadlineMs) },
+  { name: 'unit-virtual', overlaps: true, run: slowUnitTests(true, VIRTUAL.deadlineMs) },
   { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 25 * minutes }) },
   { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), VIRTUAL) },
 
-  { name: 'integration', waits: true, run: vitest(excluding(['packages/', 'tests/tidy/', ...SOAK_VITESTS]), { deadlineMs: 25 * minutes }) },
   {
-    name: 'unit-slow',
-    run: slowUnitTests(
-      SLOW_TESTS.filter((path) => !hasVirtualTime(path)),
-      5 * minutes,
-    ),
+    name: 'integration',
+    waits: true,
+    run: vitest([...withoutFolders(['packages', 'tests/tidy']), ...withoutTiers(LONG)], { deadlineMs: 25 * minutes }),
   },
+  { name: 'unit-slow', run: slowUnitTests(false, 5 * minutes) },
   { name: 'release', overlaps: true, run: nodeTest('tests/release', { selects: isForGate, env: { BALSA_RELEASES: 'newest' } }) },
   { name: 'docs', overlaps: true, run: nodeTest('tests/docs', { selects: isForGate }) },
   { name: 'process', run: nodeTest('tests/process', { selects: isForGate, env: NO_EXTRA_CAS }) },
@@ -97,7 +119,7 @@ const freshSeeds = ({ seed, folder }) =>
 /** The tests that the gate leaves out, because they take long and rarely fail. @type {readonly Suite[]} */
 export const longSuites = [
   { name: 'lab-long', run: program(lab('--filter', SOAK_SCENARIOS.join()), SOAK) },
-  { name: 'unit-long', run: vitest([...SOAK_VITESTS, `--testTimeout=${20 * minutes}`], SOAK) },
+  { name: 'unit-long', run: vitest([LONG, `--testTimeout=${20 * minutes}`], SOAK) },
   { name: 'release-long', run: nodeTest('tests/release') },
   { name: 'docs-long', run: nodeTest('tests/docs', { selects: isForSoak }) },
   { name: 'process-long', run: nodeTest('tests/process', { selects: isForSoak, env: NO_EXTRA_CAS }) },

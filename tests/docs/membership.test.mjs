@@ -1,5 +1,5 @@
 // @ts-check
-/** Runs the application of lifecycle.md and membership.md on this checkout's build. manual.test.mjs runs the commands for balsad. */
+/** Runs the application of lifecycle.md and membership.md on this checkout's build. manual.long.test.mjs runs the commands for balsad. */
 import { test } from 'node:test'
 import { root } from '../../scripts/processes.mjs'
 import { BALSACTL } from '../support/local-cluster.mjs'

@@ -30,7 +30,7 @@ before(async () => {
   const installed = join(cwd, 'node_modules/balsa')
   mkdirSync(installed, { recursive: true })
   await succeed(['tar', '-xzf', await packTarball(cwd), '--strip-components=1', '-C', installed])
-  // Borrow the checkout's dependencies. tests/release/install.test.mjs covers their installation.
+  // Borrow the checkout's dependencies. tests/release/install.long.test.mjs covers their installation.
   symlinkSync(join(root, 'node_modules'), join(installed, 'node_modules'))
   cpSync(join(installed, 'examples/sqlite'), cwd, { recursive: true })
 })

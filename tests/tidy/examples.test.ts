@@ -8,7 +8,7 @@ const SUITE_COMMANDS = 'starts a test suite'
 /** The blocks that no test runs. Each entry names the first block of that language at that place, or the block with the given index. */
 const NOT_RUN: readonly (readonly [place: string, language: string, reason: string, index?: number])[] = [
   ['ARCHITECTURE.md', 'text', 'a diagram'],
-  ['README.md', 'sh', 'needs the tarball; tests/release/install.test.mjs takes the same steps', 1],
+  ['README.md', 'sh', 'needs the tarball; tests/release/install.long.test.mjs takes the same steps', 1],
   ['README.md', 'sh', SUITE_COMMANDS],
   ['CONTRIBUTING.md', 'sh', SUITE_COMMANDS],
   ['docs/lab.md', 'sh', SUITE_COMMANDS],

@@ -2,7 +2,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { SLOW_TESTS, SOAK_TESTS } from '../../scripts/slow-tests.mjs'
 import { longSuites } from '../../scripts/suites.mjs'
 import { repositoryRoot } from './source.js'
 
@@ -14,12 +13,12 @@ const FOUND_BY_SUITES = /^(packages\/\w+\/src\/.*\.test\.ts|tests\/.*\.test\.ts|
 
 it('the gate runs each test in the table of guarantees', () => {
   expect(linked).not.toEqual([])
-  expect(linked.filter((path) => !FOUND_BY_SUITES.test(path) || SOAK_TESTS.includes(path))).toEqual([])
+  expect(linked.filter((path) => !FOUND_BY_SUITES.test(path) || path.includes('.long.test.'))).toEqual([])
   expect(read('.ci/run')).toMatch(/^ *test_step test npm test\b.*^ *test_step test:full npm run test:full\b/ms)
 })
 
 it('every listed test exists', () => {
-  expect([...linked, ...SLOW_TESTS, ...SOAK_TESTS].filter((path) => !existsSync(join(repositoryRoot, path)))).toEqual([])
+  expect(linked.filter((path) => !existsSync(join(repositoryRoot, path)))).toEqual([])
 })
 
 it('the nightly workflow runs each long suite', () => {

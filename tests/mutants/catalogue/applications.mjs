@@ -2,7 +2,7 @@
 /** Bugs in the member lifecycle, the conversion of old data, key expiry and `replicate()`. */
 
 const WATCHES = ['packages/raft/src/member/watches.test.ts']
-const CONVERSION = ['packages/host/src/legacy/conversion.test.ts']
+const CONVERSION = ['packages/host/src/legacy/conversion.long.test.ts']
 const EXPIRY = ['packages/machine/src/machine/key-expiry.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -47,7 +47,7 @@ export const applications = [
     key: 'U7',
     title: 'a read returns an expired key',
     patches: [['machine/machine/store-reads', 'this.#hasExpired(record.lease, timeMs, time)', 'false']],
-    tests: ['packages/service/src/store/read-clock.test.ts'],
+    tests: ['packages/service/src/store/read-clock.slow.test.ts'],
   },
   {
     key: 'U8',
@@ -59,6 +59,6 @@ export const applications = [
     key: 'U9',
     title: 'the changes of a command stay visible before they are committed',
     patches: [['replicate/state/transaction', 'draft.rollBack(savepoint);', '']],
-    tests: ['packages/replicate/src/state/transaction.test.ts'],
+    tests: ['packages/replicate/src/state/transaction.slow.test.ts'],
   },
 ]

@@ -2,8 +2,8 @@
 /** Bugs in the order of a store's calls. */
 
 const ORDER = 'kv/api/order/call-order'
-const CALL_ORDER = ['packages/kv/src/api/order/call-order.test.ts']
-const STUCK = ['packages/kv/src/api/order/stuck-writes.test.ts']
+const CALL_ORDER = ['packages/kv/src/api/order/call-order.slow.test.ts']
+const STUCK = ['packages/kv/src/api/order/stuck-writes.slow.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const callOrder = [

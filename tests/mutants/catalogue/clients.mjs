@@ -138,7 +138,7 @@ export const clients = [
     title: 'writes under a lock do not check that the lock is still held',
     patches: [['kv/api/calls/transactions', 'const compares = fence === undefined ? [] : [fenceCompare(fence)];', 'const compares = [];']],
     swarm: ['store'],
-    tests: ['packages/kv/src/libraries/coordination/mutual-exclusion.test.ts'],
+    tests: ['packages/kv/src/libraries/coordination/mutual-exclusion.slow.test.ts'],
   },
   {
     key: 'H1',
@@ -196,7 +196,7 @@ export const clients = [
     title: 'a snapshot is built without yielding to the event loop',
     patches: [['machine/scheduling/pacing', 'if (nowMs - sliceStartMs < sliceMs)', 'if (true)']],
     swarm: [],
-    tests: ['packages/machine/src/machine/kv-state-machine.test.ts'],
+    tests: ['packages/machine/src/machine/kv-state-machine.slow.test.ts'],
   },
   {
     key: 'H7',
@@ -220,6 +220,6 @@ export const clients = [
       ['machine/model/command', "if (error instanceof BalsaError && error.code === 'MALFORMED')\n            return null;", 'return null;'],
     ],
     swarm: [],
-    tests: ['packages/machine/src/machine/kv-state-machine.test.ts'],
+    tests: ['packages/machine/src/machine/kv-state-machine.slow.test.ts'],
   },
 ]

@@ -1,7 +1,7 @@
 // @ts-check
 /** Bugs in the state that a member serves after a restart, and in how `replicate()` handles deploys and bad commands. */
 
-const FIELD_RULES = ['packages/replicate/src/field-rules.test.ts']
+const FIELD_RULES = ['packages/replicate/src/field-rules.slow.test.ts']
 const RECOVERY = ['packages/raft/src/replica/recovery.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */

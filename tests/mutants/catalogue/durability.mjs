@@ -57,7 +57,7 @@ export const durability = [
       ],
     ],
     swarm: ['disk'],
-    tests: ['packages/raft/src/log/damage.test.ts'],
+    tests: ['packages/raft/src/log/damage.long.test.ts'],
   },
   {
     key: 'F5',
@@ -71,7 +71,7 @@ export const durability = [
       ],
     ],
     swarm: ['disk'],
-    tests: ['packages/raft/src/log/damage.test.ts'],
+    tests: ['packages/raft/src/log/damage.long.test.ts'],
   },
   {
     key: 'F6',
@@ -84,7 +84,7 @@ export const durability = [
       ],
     ],
     swarm: ['disk', 'default'],
-    tests: ['packages/raft/src/log/damage.test.ts'],
+    tests: ['packages/raft/src/log/damage.long.test.ts'],
   },
   {
     key: 'F7',
@@ -141,7 +141,7 @@ export const durability = [
     ],
     swarm: ['snapshots', 'disk', 'default'],
     budget: 10,
-    tests: ['packages/raft/src/log/crash.test.ts'],
+    tests: ['packages/raft/src/log/crash.slow.test.ts'],
   },
   {
     key: 'F11',

@@ -2,10 +2,10 @@
 /** Bugs in job queues and schedules. */
 
 const swarm = ['jobs']
-const SCENARIOS = ['packages/node/src/jobs/scenarios.test.ts']
-const SCHEDULES = ['packages/node/src/jobs/schedules.test.ts']
-const FEATURES = ['packages/node/src/jobs/features.test.ts']
-const COST = ['packages/node/src/jobs/cost.test.ts']
+const SCENARIOS = ['packages/node/src/jobs/scenarios.slow.test.ts']
+const SCHEDULES = ['packages/node/src/jobs/schedules.slow.test.ts']
+const FEATURES = ['packages/node/src/jobs/features.slow.test.ts']
+const COST = ['packages/node/src/jobs/cost.long.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const jobs = [
@@ -175,6 +175,6 @@ export const jobs = [
     key: 'J27',
     title: 'cancel deletes a job whose token has just been postponed',
     patches: [['kv/libraries/jobs/manage', 'HORIZON_MS = 250', 'HORIZON_MS = Infinity']],
-    tests: ['packages/node/src/jobs/cancel.test.ts'],
+    tests: ['packages/node/src/jobs/cancel.slow.test.ts'],
   },
 ]

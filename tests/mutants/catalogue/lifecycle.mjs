@@ -96,7 +96,7 @@ export const lifecycle = [
     key: 'LA4',
     title: 'a connection that was opened on request outranks one to the configured address',
     patches: [['host/net/peer-lane', 'if (!link.isDialed)', 'if (false)']],
-    tests: ['packages/host/src/net/reverse-dialer.test.ts'],
+    tests: ['packages/host/src/net/reverse-dialer.slow.test.ts'],
   },
   {
     key: 'LF1',

@@ -133,6 +133,6 @@ export const liveness = [
     title: 'waiting to catch up retries an overloaded read without a pause',
     patches: [['raft/replica/waits', "if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {", 'if (false) {']],
     swarm: [],
-    tests: ['packages/sim/src/swarm/overload.test.ts'],
+    tests: ['packages/sim/src/swarm/overload.slow.test.ts'],
   },
 ]

@@ -74,7 +74,7 @@ export const membership = [
     patches: [['raft/log/durable-storage', 'if (witness === undefined)\n        return;', 'return;']],
     swarm: ['disk'],
     budget: 10,
-    tests: ['packages/raft/src/log/damage.test.ts'],
+    tests: ['packages/raft/src/log/damage.long.test.ts'],
   },
   {
     key: 'D8',
@@ -239,7 +239,7 @@ export const membership = [
     patches: [['raft/core/leader', 'if (id === state.id || leadership.progress.has(id))', 'if (id === state.id)']],
     swarm: ['churn', 'deposed', 'membership'],
     budget: 10,
-    tests: ['packages/raft/src/core/core-fuzz.test.ts'],
+    tests: ['packages/raft/src/core/core-fuzz.slow.test.ts'],
   },
   {
     key: 'D18',

@@ -37,7 +37,7 @@ export const progress = [
     title: 'every heartbeat response repeats the entries of a probe',
     patches: [['raft/core/replication', 'progress.probeSent && state.options.retryMs === 0', 'false']],
     budget: 0,
-    tests: ['packages/raft/src/replica/forwarding/barrier.test.ts'],
+    tests: ['packages/raft/src/replica/forwarding/barrier.slow.test.ts'],
   },
   {
     key: 'P7',
@@ -50,7 +50,7 @@ export const progress = [
     title: 'a client resends its writes to a slow member',
     patches: [['client/cluster-backend', 'leaving.own > 0 && pinger.isWorking', 'false']],
     budget: 0,
-    tests: ['packages/service/src/store/pending-writes.test.ts'],
+    tests: ['packages/service/src/store/pending-writes.slow.test.ts'],
   },
   {
     key: 'P9',

@@ -4,7 +4,7 @@
 const TABLE = 'machine/machine/reservations'
 const ROUND = 'kv/api/updates/update-round'
 const OF_MEMBER = ['packages/machine/src/machine/reservations.test.ts']
-const OF_CLUSTER = ['packages/service/src/competing-updates.test.ts']
+const OF_CLUSTER = ['packages/service/src/competing-updates.slow.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const reservations = [

@@ -115,6 +115,6 @@ export const safety = [
     title: 'a preallocated segment is reused after a restart, although its fsync may have failed',
     patches: [['raft/log/spare-pool', 'await this.#fileSystem.remove(`', 'this.#ready.push(`']],
     swarm: [],
-    tests: ['packages/sim/src/swarm/failed-sync.test.ts'],
+    tests: ['packages/sim/src/swarm/failed-sync.slow.test.ts'],
   },
 ]

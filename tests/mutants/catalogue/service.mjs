@@ -1,6 +1,6 @@
 // @ts-check
 /** Bugs in the service layer: forwarding, authorization, cluster version checks and history identity. These mutants' keys start with S. */
-const GATE = 'packages/service/src/access-gate.test.ts'
+const GATE = 'packages/service/src/access-gate.slow.test.ts'
 
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const service = [

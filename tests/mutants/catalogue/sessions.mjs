@@ -1,8 +1,8 @@
 // @ts-check
 /** Bugs in the session adapters. */
 
-const SESSIONS = ['packages/adapters/src/sessions.test.ts']
-const HELD = ['packages/adapters/src/held-responses.test.ts']
+const SESSIONS = ['packages/adapters/src/sessions.slow.test.ts']
+const HELD = ['packages/adapters/src/held-responses.slow.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const sessions = [

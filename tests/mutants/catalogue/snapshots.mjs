@@ -33,7 +33,7 @@ export const snapshots = [
       ],
     ],
     swarm: ['snapshots', 'disk', 'default'],
-    tests: ['packages/raft/src/log/crash.test.ts'],
+    tests: ['packages/raft/src/log/crash.slow.test.ts'],
   },
   {
     key: 'C3',
@@ -47,7 +47,7 @@ export const snapshots = [
     ],
     swarm: ['disk', 'snapshots'],
     budget: 10,
-    tests: ['packages/raft/src/log/damage.test.ts'],
+    tests: ['packages/raft/src/log/damage.long.test.ts'],
   },
   {
     key: 'C4',
@@ -57,7 +57,7 @@ export const snapshots = [
       ['raft/core/state', 'invariant(recovered.firstIndex <= snapshotIndex + 1,', 'invariant(true,'],
     ],
     swarm: ['disk', 'snapshots'],
-    tests: ['packages/raft/src/log/damage.test.ts', 'packages/raft/src/log/durable-storage.test.ts'],
+    tests: ['packages/raft/src/log/damage.long.test.ts', 'packages/raft/src/log/durable-storage.test.ts'],
   },
   {
     key: 'C5',
@@ -217,14 +217,14 @@ export const snapshots = [
     title: 'the log is compacted while a restore blocks a follower, which then needs another snapshot',
     patches: [['raft/core/snapshot-receiving', 'state.retention.mayLogGrow && mayBeRestoring', 'false && mayBeRestoring']],
     swarm: [],
-    tests: ['packages/sim/src/swarm/blocking-restore.test.ts'],
+    tests: ['packages/sim/src/swarm/blocking-restore.slow.test.ts'],
   },
   {
     key: 'C15d',
     title: 'a follower that dies while it restores fills the leader’s disk',
     patches: [['raft/core/snapshot-receiving', 'state.retention.mayLogGrow && mayBeRestoring', 'mayBeRestoring']],
     swarm: [],
-    tests: ['packages/sim/src/swarm/blocking-restore.test.ts'],
+    tests: ['packages/sim/src/swarm/blocking-restore.slow.test.ts'],
   },
   {
     key: 'C16',
@@ -267,7 +267,7 @@ export const snapshots = [
     ],
     swarm: ['disk', 'snapshots'],
     budget: 60,
-    tests: ['packages/raft/src/log/damage.test.ts'],
+    tests: ['packages/raft/src/log/damage.long.test.ts'],
   },
   {
     key: 'C20',

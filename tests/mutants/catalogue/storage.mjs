@@ -16,7 +16,7 @@ export const storage = [
     key: 'SG2',
     title: 'a stale manifest is opened, which deletes the newer segments',
     patches: [['engine/files/directory', 'byAge(copy, manifest) <= 0', 'true']],
-    tests: ['packages/engine/src/damage.test.ts'],
+    tests: ['packages/engine/src/damage.slow.test.ts'],
   },
   {
     key: 'SG3',

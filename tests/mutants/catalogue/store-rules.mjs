@@ -12,13 +12,13 @@ export const storeRules = [
     key: 'O2',
     title: 'writes return from an expired session in the order of their refusals',
     patches: [['kv/api/calls/write-queue', 'this.#needsSorting = true;', '']],
-    tests: ['packages/kv/src/api/calls/write-queue.test.ts'],
+    tests: ['packages/kv/src/api/calls/write-queue.slow.test.ts'],
   },
   {
     key: 'O3',
     title: 'writes to an older cluster do not wait for the previous batch',
     patches: [['kv/api/calls/write-queue', 'backend.checksOrder === false', 'false']],
-    tests: ['packages/service/src/write-order.test.ts'],
+    tests: ['packages/service/src/write-order.slow.test.ts'],
   },
   {
     key: 'O4',
@@ -48,7 +48,7 @@ export const storeRules = [
     key: 'O6',
     title: 'a read treats the last log entry’s timestamp as the current time',
     patches: [['service/store/read-clock', 'read({ startMs, isBehind, onUndecided: abandonRead })', 'read()']],
-    tests: ['packages/service/src/store/read-clock.test.ts'],
+    tests: ['packages/service/src/store/read-clock.slow.test.ts'],
   },
   {
     key: 'O6b',
@@ -80,7 +80,7 @@ export const storeRules = [
     key: 'O8',
     title: 'a read at an earlier revision lists every key that was ever deleted',
     patches: [['machine/mvcc/deleted-keys', 'this.#search !== null && !this.#isComplete', 'false']],
-    tests: ['packages/machine/src/mvcc/deleted-keys.test.ts'],
+    tests: ['packages/machine/src/mvcc/deleted-keys.slow.test.ts'],
   },
   {
     key: 'O9',
@@ -99,7 +99,7 @@ export const storeRules = [
     key: 'Q2',
     title: 'an overloaded line refuses nobody, so each turn goes to a call without time',
     patches: [['raft/replica/line', 'turnMs === 0 ||', 'true ||']],
-    tests: ['packages/service/src/overload.test.ts'],
+    tests: ['packages/service/src/overload.long.test.ts'],
   },
   {
     key: 'Q4',
@@ -117,13 +117,13 @@ export const storeRules = [
     key: 'Q6',
     title: 'an update passes one that has failed, if another client has written the same value',
     patches: [['machine/model/dependencies', "result?.type === 'txn' && result.succeeded", 'true']],
-    tests: ['packages/kv/src/api/order/call-order.test.ts'],
+    tests: ['packages/kv/src/api/order/call-order.slow.test.ts'],
   },
   {
     key: 'Q7',
     title: 'a write that was sent early passes an earlier one that the cluster has skipped',
     patches: [['machine/machine/sessions', '!hasRun(resultOf(follows))', 'false']],
-    tests: ['packages/kv/src/api/order/call-order.test.ts'],
+    tests: ['packages/kv/src/api/order/call-order.slow.test.ts'],
   },
   {
     key: 'Q3',

@@ -1,4 +1,4 @@
-/** The guided scenarios. scenarios.test.ts checks the claims of these texts against runs with several seeds. */
+/** The guided scenarios. scenarios.slow.test.ts checks the claims of these texts against runs with several seeds. */
 import {
   answered,
   append,
@@ -269,7 +269,7 @@ const retry: Scenario = {
   label: 'Retry',
   title: 'A retried append is applied once',
   core: {},
-  references: [code('machine/src/machine/sessions', 'check'), test('machine/src/machine/kv-state-machine', 'exactly once')],
+  references: [code('machine/src/machine/sessions', 'check'), test('machine/src/machine/kv-state-machine.slow', 'exactly once')],
   stages: [
     {
       text: 'x is "1". A client that gets no response cannot know whether its write happened, so it must send it again. For an append, that looks dangerous.',

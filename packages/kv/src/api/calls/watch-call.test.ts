@@ -1,4 +1,4 @@
-/** Other watch tests: watching.test.ts in @balsa/client covers broken connections, and conformance/key-value-store.ts the rest. */
+/** Other watch tests: watching.slow.test.ts in `client` covers broken connections, and conformance/key-value-store.ts the rest. */
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import type { StoreEvent } from '../../../../machine/src/model/key-record.js'

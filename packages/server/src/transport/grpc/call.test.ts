@@ -1,4 +1,4 @@
-/** Tests the memory limits of calls. grpc-conformance.test.ts covers everything else. */
+/** Tests the memory limits of calls. grpc-conformance.slow.test.ts covers everything else. */
 import { ManualClock } from '@balsa/raft'
 import { beforeEach, expect, it } from 'vitest'
 import type { FlatFields } from '../http2/hpack/decoder.js'

@@ -95,7 +95,7 @@ describe('a lock in a simulated cluster', () => {
         return contender
       })
       disturb(world, world.random.fork(), () => [...contenders.values()].find(({ held }) => held !== null)?.life.member)
-      const replay = `seed ${seed} of coordination.test.ts`
+      const replay = `seed ${seed} of coordination.slow.test.ts`
       await passTime(world, RUN_MS, CHECK_EVERY_MS, () => {
         const holders = [...contenders.values()].filter(({ held, life }) => life.alive && held?.isHeld === true)
         expect(holders.length, replay).toBeLessThanOrEqual(1)

@@ -21,7 +21,7 @@ it(`no lease read is stale, and no member underestimates its state's age: seeds 
     try {
       for (let step = 0; step < steps; step++) world.step()
     } catch (error) {
-      const replay = `BALSA_SEED=${seed} BALSA_STEPS=${steps} npx vitest run packages/raft/src/core/lease-fuzz.test.ts`
+      const replay = `BALSA_SEED=${seed} BALSA_STEPS=${steps} npx vitest run packages/raft/src/core/lease-fuzz.long.test.ts`
       throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : String(error)}\nreplay: ${replay}`, { cause: error })
     }
     for (const [what, count] of world.counts) counts.set(what, (counts.get(what) ?? 0) + count)

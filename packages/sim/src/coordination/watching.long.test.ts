@@ -125,7 +125,7 @@ describe('watches in a simulated cluster', () => {
       for (let round = 0; round < 10 && Math.min(...lengths()) < Math.max(newest, ...lengths()); round++)
         await passTime(world, world.nowMs + QUIET_MS, 100)
       const [first, ...others] = [...seen.values()].map(({ events }) => events)
-      for (const other of others) expect(other, `seed ${seed} of watching.test.ts`).toEqual(first)
+      for (const other of others) expect(other, `seed ${seed} of watching.long.test.ts`).toEqual(first)
       const revisions = (first ?? []).map((event) => Number.parseInt(event, 10))
       expect([...new Set(revisions)]).toEqual(Array.from({ length: (revisions.at(-1) ?? 1) - 1 }, (_, at) => at + 2))
       expect(revisions.length).toBeGreaterThan(100)

@@ -237,7 +237,7 @@ describe.each([
   ['the production log and a durable state that is transferred directly', true, true],
 ] as const)('chaos over %s', (_name, useFiles, isDurable) => {
   it.each(seeds)('applies every acknowledged command once and in the same order (seed %i)', async (seed) => {
-    const replay = `REPLICA_SEED=${seed} npx vitest run packages/raft/src/replica/chaos.test.ts`
+    const replay = `REPLICA_SEED=${seed} npx vitest run packages/raft/src/replica/chaos.long.test.ts`
     try {
       const acknowledged = await check(seed, useFiles, isDurable)
       expect(acknowledged).toBeGreaterThan(0)

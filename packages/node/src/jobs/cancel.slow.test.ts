@@ -1,4 +1,4 @@
-/** `cancel` beside moving tokens, outages and full disks. interruptions.test.ts interrupts it in a queue that is at rest. */
+/** `cancel` beside moving tokens, outages and full disks. interruptions.slow.test.ts interrupts it in a queue that is at rest. */
 import type { Job, Transaction } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import type { AppInstance } from '@balsa/sim/internal'

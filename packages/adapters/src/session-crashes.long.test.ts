@@ -305,7 +305,7 @@ describe.each(['Express', 'Fastify'])('%s', (name) => {
       vi.spyOn(performance, 'now').mockImplementation(() => cluster.clock.now()),
     ]
     onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
-    // The timers for slow requests would fire in real time. sessions.test.ts covers them.
+    // The timers for slow requests would fire in real time. sessions.slow.test.ts covers them.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
     onTestFinished(() => void vi.useRealTimers())
     for (const member of cluster.members) await run.start(member)

@@ -42,7 +42,7 @@ describe('a watch over reconnects', () => {
   it('delivers each event exactly once despite faults', async () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const { seen, happened } = await run(seed)
-      expect(seen, `BALSA_SEED=${seed} npx vitest run packages/client/src/watching.test.ts`).toEqual(happened)
+      expect(seen, `BALSA_SEED=${seed} npx vitest run packages/client/src/watching.slow.test.ts`).toEqual(happened)
     }
   })
 

@@ -115,7 +115,7 @@ describe('a crash at every storage operation', () => {
         if ((await recoverTwice(disk, workload.model, point)) > point.acknowledged) unacknowledged += 1
       } catch (error) {
         throw new Error(
-          `crash before operation ${point.number} (${point.operation}), mode ${mode}, replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/crash.test.ts`,
+          `crash before operation ${point.number} (${point.operation}), mode ${mode}, replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/crash.slow.test.ts`,
           { cause: error },
         )
       }

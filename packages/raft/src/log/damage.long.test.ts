@@ -21,7 +21,7 @@ import {
 
 const OPTIONS = { segmentBytes: 4096, cacheBytes: 500 }
 const SEED = Number(process.env['BALSA_SEED'] ?? '1')
-const REPLAY = `replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/damage.test.ts`
+const REPLAY = `replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/damage.long.test.ts`
 
 /** Two segments and a snapshot of the first entries, left by a killed process. No write is torn. */
 async function smallLog(): Promise<MemoryFileSystem> {

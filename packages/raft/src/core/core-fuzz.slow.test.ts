@@ -13,7 +13,7 @@ const seeds = only === undefined ? setting('BALSA_SEEDS', 200) : 1
 const steps = setting('BALSA_STEPS', 8000)
 
 const replay = (seed: number): string =>
-  `replay: BALSA_SEED=${seed} BALSA_STEPS=${steps} npx vitest run packages/raft/src/core/core-fuzz.test.ts`
+  `replay: BALSA_SEED=${seed} BALSA_STEPS=${steps} npx vitest run packages/raft/src/core/core-fuzz.slow.test.ts`
 
 describe('random runs of the core', () => {
   it(`satisfy Raft's safety properties: seeds ${first} to ${first + seeds - 1}`, { timeout: 3_600_000 }, () => {

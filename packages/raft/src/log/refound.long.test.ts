@@ -197,7 +197,7 @@ describe('a fault at each storage operation while forcing a new cluster', () => 
         expect(storage.recovered.baseConfiguration).toEqual(ALONE)
       } catch (error) {
         throw new Error(
-          `crash before operation ${number}, mode ${mode}, replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/refound.test.ts`,
+          `crash before operation ${number}, mode ${mode}, replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/refound.long.test.ts`,
           { cause: error },
         )
       }

@@ -139,7 +139,7 @@ it.each(CRASH_MODES)('keeps what was acknowledged after a crash at any step of i
   expect(await sizesOf(disk, isSegmentName)).toEqual([64 * KIB, MIB, options.segmentBytes])
   const random = new SeededRandom(SEED)
   for (const [at, point] of points.entries()) {
-    const replay = `crash point ${at}, replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/growth.test.ts`
+    const replay = `crash point ${at}, replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/growth.slow.test.ts`
     point.disk.crash(mode, random)
     const reopened = await openStorage(point.disk)
     const { lastIndex } = reopened.recovered

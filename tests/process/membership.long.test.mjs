@@ -3,7 +3,7 @@
  * Changes the membership of a cluster of real processes while clients write: growth, shrinking, a replaced disk, and kill -9 of the leader,
  * the joining member or all members during a change. Every acknowledged write must be present exactly once.
  *
- * Replay: BALSA_SEED=<seed> node --test tests/process/membership.test.mjs (the choices repeat; the machine's timing does not).
+ * Replay: BALSA_SEED=<seed> node --test tests/process/membership.long.test.mjs (the choices repeat; the machine's timing does not).
  */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
