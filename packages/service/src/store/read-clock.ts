@@ -1,7 +1,7 @@
 /**
  * Ensures that a read sees no key that expired before the read started. The state machine hides keys that expired by the time of the last
- * log entry (machine/mvcc/expiry.ts). If a requested key may have expired since, this member writes an empty command and reads again. Hiding the
- * key by the local clock instead could make it reappear, on another member or after a renewal that is still in flight.
+ * log entry (machine/mvcc/expiry.ts). If a requested key may have expired since, this member writes an empty command and reads again.
+ * Hiding the key by the local clock instead could make it reappear, on another member or after a renewal that is still in flight.
  */
 import type { GetQuery, KvStateMachine } from '@balsa/machine/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
