@@ -42,6 +42,11 @@ describe('tidy', () => {
     )
   })
 
+  it('ARCHITECTURE.md lists each package in its layer', () => {
+    const rows = [...readFileSync(join(repositoryRoot, 'ARCHITECTURE.md'), 'utf8').matchAll(/^\| (\d+) \| `(\w+)` \|/gm)]
+    expect(new Map(rows.map(([, layer, name]) => [name, Number(layer)]))).toEqual(LAYERS)
+  })
+
   it('comments are no wider than code', () => expectTidy(code, commentWidth))
   it('no test is skipped unconditionally', () => expectTidy(code, leftOutTests))
   it('no module is mocked', () => expectTidy(code, mockedModules))
