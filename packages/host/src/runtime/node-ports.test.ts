@@ -43,13 +43,15 @@ describe('NodeClock', () => {
       return performance.eventLoopUtilization(before).idle
     }
     const pause = (): Promise<void> => new Promise((resolve) => void clock.setTimer(20, resolve))
-    expect(await sleptDuring(pause)).toBeGreaterThan(0)
+    // A thread that gets no CPU time for a whole pause finds the timer due, and does not sleep either.
+    const untilItSleeps = () => expect.poll(() => sleptDuring(pause), { timeout: 30_000 }).toBeGreaterThan(0)
+    await untilItSleeps()
     clock.stayAwake(60_000)
     await new Promise(setImmediate)
     expect(await sleptDuring(pause)).toBe(0)
     clock.stayAwake(0)
     await new Promise(setImmediate)
-    expect(await sleptDuring(pause)).toBeGreaterThan(0)
+    await untilItSleeps()
   })
 })
 
