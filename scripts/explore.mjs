@@ -11,8 +11,9 @@
  *   --no-build       uses the last build
  *   --help           prints this text
  *
- * The exit code is 1 if a property is violated, a search does not finish, or a mutant survives.
+ * The exit code is 1 if a property is violated, a search does not finish or has another size than the manual says, or a mutant survives.
  */
+import { readFileSync } from 'node:fs'
 import { loadSearch } from '../tests/explore/bundle.mjs'
 import { mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
 import { run, seconds } from './processes.mjs'
@@ -67,6 +68,12 @@ function report(isGood, text) {
   console.log(`${isGood ? 'ok  ' : 'FAIL'}  ${text}`)
 }
 
+/** A change of the core can push steps beyond the bounds, and so shrink a search unnoticed. @param {string} name */
+function documentedStates(name) {
+  const manual = readFileSync(new URL('../docs/search.md', import.meta.url), 'utf8')
+  return new RegExp(`^\\| \`${name}\` .* \\| ([\\d,]+) \\|`, 'm').exec(manual)?.[1]
+}
+
 /** @param {Scenario} scenario */
 function explore({ name, start, bounds, mutants }) {
   const startMs = performance.now()
@@ -78,6 +85,8 @@ function explore({ name, start, bounds, mutants }) {
     report(false, `${name}: not finished after ${states} states. Shrink its bounds, or raise --states.`)
   } else if (flags.table) {
     console.log(`| \`${name}\` | ${start} | ${describeBounds(bounds)} | ${states} | ${mutants.join(', ')} |`)
+  } else if (flags.mutant === undefined && states !== documentedStates(name)) {
+    report(false, `${name}: holds in ${states} states, but docs/search.md gives ${documentedStates(name)}. If that is intended, update it.`)
   } else {
     report(true, `${name}: holds in all ${states} states (${seconds(performance.now() - startMs)})`)
   }

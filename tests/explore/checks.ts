@@ -36,6 +36,7 @@ export function checkDurableBeforeSent({ id, disk, running: core }: DrivenCore, 
   const { term, votedFor } = disk.hardState
   if (Math.max(term, disk.snapshot?.term ?? 0) < message.term) fail('its term')
   if (message.type === 'requestVoteResponse' && message.granted && term === message.term && votedFor !== message.to) fail('its vote')
+  if (message.type === 'requestVote' && term === message.term && votedFor !== id) fail('its own vote')
   const index = acknowledgedIndex(message)
   if (index > 0 && !disk.holds(index, core.termAt(index) ?? 0)) fail(`entry ${index}`)
 }
@@ -80,7 +81,9 @@ const isQuorum = ({ voters, votersOutgoing }: Configuration, counts: (id: number
 export function checkElectable(members: readonly Summary[]): void {
   const lastTermOf = ({ log }: Summary): number => log.at(-1)?.term ?? 0
   const wouldVote = (voter: Summary | undefined, candidate: Summary): boolean =>
-    voter?.isRunning === true && (lastTermOf(candidate) - lastTermOf(voter) || candidate.log.length - voter.log.length) >= 0
+    voter?.isRunning === true &&
+    lastTermOf(candidate) >= voter.voteFloor &&
+    (lastTermOf(candidate) - lastTermOf(voter) || candidate.log.length - voter.log.length) >= 0
   if (members.some((each) => each.mayCampaign && isQuorum(each.configuration, (id) => wouldVote(members[id - 1], each)))) return
   throw new Violation('an electable member', 'no member that may campaign would get the votes of a quorum')
 }

@@ -109,7 +109,7 @@ export class Cluster {
       if (history !== state.history) checkLeaderCompleteness(history, summaries)
       if (transition.isLeaderCommit) checkDurableBeforeCommitted(summaries, before, transition.next.summary)
       if (transition.changesLog) checkLogMatching(summaries, transition.next.summary)
-      if (transition.changesLog) checkElectable(summaries)
+      checkElectable(summaries)
     }
     return { members, history }
   }

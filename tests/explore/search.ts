@@ -2,7 +2,7 @@
 import type { Bounds } from './bounds.js'
 import { type Property, Violation } from './checks.js'
 import { Cluster } from './cluster.js'
-import type { Move } from './member-states.js'
+import type { Move, Transition } from './member-states.js'
 import { traceOf } from './trace.js'
 import { type Found, Visited } from './visited.js'
 
@@ -24,7 +24,8 @@ export function search(bounds: Bounds, maxStates: number): Result {
       if (state.isCovered) continue
       for (move of cluster.movesOf(state)) {
         const transition = cluster.transitionOf(state, move)
-        if (!transition.isIdle && !transition.next.isBeyondBounds) visited.add(cluster.advance(state, move, transition), state, move)
+        if (transition.next.isBeyondBounds || isUseless(state, move, transition)) continue
+        visited.add(cluster.advance(state, move, transition), state, move)
       }
     }
     return { outcome: 'holds', states: visited.states.length }
@@ -33,6 +34,11 @@ export function search(bounds: Bounds, maxStates: number): Result {
     const { violation, script } = traceOf(bounds, cluster, pathTo(state, move), error.property)
     return { outcome: 'violated', states: visited.states.length, property: violation.property, reason: violation.message, script }
   }
+}
+
+/** `advance` has already made the idle deliveries. Another idle move, such as a repeated timeout, may still send a new message. */
+function isUseless({ network }: Found, { action }: Move, { isIdle, sent }: Transition): boolean {
+  return isIdle && (action.type === 'receive' || sent.every((delivery) => network.includes(delivery)))
 }
 
 function pathTo(last: Found | null, lastMove: Move | null): Move[] {

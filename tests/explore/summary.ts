@@ -19,6 +19,8 @@ export interface Summary {
   readonly holdsData: boolean
   readonly term: number
   readonly durableTerm: number
+  /** The member votes only for logs that reach this term. */
+  readonly voteFloor: number
   readonly commitIndex: number
   /** The entries from index 1 on. */
   readonly log: readonly KnownEntry[]
@@ -53,6 +55,7 @@ export function summaryOf(member: Member): Summary {
   const durable = {
     id,
     durableTerm: disk.hardState.term,
+    voteFloor: disk.voteFloor ?? 0,
     durableLog: stored(disk.log),
     durableSnapshotIndex: disk.snapshot?.index ?? 0,
     loggedConfiguration,
