@@ -18,7 +18,7 @@ import { describeError, exitCodeOf, UsageError } from './text.js'
 import { VERSION } from './version.js'
 
 /** A selected command. Resolves with an {@link EXIT} code, or with the exit code of a child process. */
-type Run = () => Promise<number>
+type ChosenCommand = () => Promise<number>
 
 const exitHelp = `\nExit codes:\n${EXIT_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n')}\n`
 /** Breaks a long shell command with backslashes, outside of quotes. */
@@ -66,7 +66,7 @@ const ownFirst: Help['groupItems'] = (...items) =>
   new Map([...Help.prototype.groupItems(...items)].sort(([a], [b]) => Number(a === COMMON) - Number(b === COMMON)))
 
 /** Declares all commands. `chosen` receives the one that the arguments select. A command's module is loaded only when it runs. */
-function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlags) => void): Command {
+function buildProgram(io: Io, chosen: (run: ChosenCommand, path: string, flags: CommonFlags) => void): Command {
   const program = new Command('balsactl').configureHelp({
     groupItems: ownFirst,
     helpWidth: 80,
@@ -346,7 +346,7 @@ const OFFLINE: ReadonlySet<string> = new Set([
 ])
 
 /** Runs a command. If its endpoint is a data directory, keeps that open meanwhile. */
-async function atEndpoints(run: Run, name: string, flags: CommonFlags, io: Io): Promise<number> {
+async function atEndpoints(run: ChosenCommand, name: string, flags: CommonFlags, io: Io): Promise<number> {
   const path = OFFLINE.has(name) || name === 'completion' || 'dataDir' in flags ? null : directoryOf(flags, io)
   if (path === null) return run()
   if (name.startsWith('member ') && name !== 'member list')
@@ -368,7 +368,7 @@ function withSnapshotFirst(args: readonly string[]): readonly string[] {
 /** Runs one command line and resolves with its exit code. Never throws. */
 export async function main(given: readonly string[], io: Io): Promise<number> {
   const args = withSnapshotFirst(given)
-  let run: Run | null = null
+  let run: ChosenCommand | null = null
   let path = ''
   let endpoints: readonly string[] = []
   const help: string[] = []
@@ -387,7 +387,7 @@ export async function main(given: readonly string[], io: Io): Promise<number> {
   try {
     await parse(program, args)
     if (help.length > 0) await io.out(help.join(''))
-    return run === null ? EXIT.ok : await (run as Run)()
+    return run === null ? EXIT.ok : await (run as ChosenCommand)()
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) {
       await io.out(help.join(''))

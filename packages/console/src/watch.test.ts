@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { fromText, showKey } from './bytes.js'
 import { putIfUnchanged } from './keys.js'
 import { startMember } from './member.test-support.js'
-import { follow, gapLine, lineOf, Place, Tail } from './watch.js'
+import { follow, gapLine, lineOf, WatchPosition, Tail } from './watch.js'
 
 describe('following a prefix', () => {
   let started: Awaited<ReturnType<typeof startMember>>
@@ -14,7 +14,7 @@ describe('following a prefix', () => {
     const { gateway } = started
     const abort = new AbortController()
     const seen: string[] = []
-    const ended = follow(gateway, new Place(fromText('w/')), abort.signal, {
+    const ended = follow(gateway, new WatchPosition(fromText('w/')), abort.signal, {
       onError: (reason) => {
         seen.push(`trouble: ${reason}`)
         void Promise.all(['v', 'w/1', 'w/2'].map((key) => putIfUnchanged(gateway, fromText(key), fromText('x'), 0)))
@@ -38,7 +38,7 @@ describe('an interrupted watch', () => {
   const event = (revision: number) => ({ kv: { key: 'aw==', mod_revision: String(revision) } })
 
   /** Runs `follow` against scripted streams. Returns the start revision of each request, and the reported errors and gaps. */
-  async function run(streams: readonly (readonly object[])[], place = new Place(fromText('k'))) {
+  async function run(streams: readonly (readonly object[])[], place = new WatchPosition(fromText('k'))) {
     const asked: (string | undefined)[] = []
     const errors: (string | null)[] = []
     const gaps: (readonly [number, number])[] = []
@@ -94,7 +94,7 @@ describe('an interrupted watch', () => {
   })
 
   it('resumes a watch without a gap after a new login', async () => {
-    const place = new Place(fromText('k'))
+    const place = new WatchPosition(fromText('k'))
     const { ended } = await run([[{ events: [event(9)] }, { canceled: true, cancel_reason: 'etcdserver: invalid auth token' }]], place)
     await expect(ended).rejects.toMatchObject({ wantsLogin: true })
     expect((await run([], place)).asked).toEqual(['10'])

@@ -31,7 +31,7 @@ interface WireWatch {
 const PAUSE_MS = 1000
 
 /** The prefix that a watch follows, and the revision that it has reached. */
-export class Place {
+export class WatchPosition {
   readonly prefix: Uint8Array
   /** The next revision to read. 0 starts at the current revision. */
   from = 0
@@ -45,7 +45,12 @@ export class Place {
  * Watches until the signal aborts, and resumes a broken stream after its last event. Rejects with Refused if the member refuses the watch;
  * after a login, it can be resumed with the same `place`.
  */
-export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, signal: AbortSignal, follower: Follower): Promise<void> {
+export async function follow(
+  gateway: Pick<Gateway, 'stream'>,
+  place: WatchPosition,
+  signal: AbortSignal,
+  follower: Follower,
+): Promise<void> {
   const range = wireRange(prefixRange(place.prefix))
   while (!signal.aborted) {
     const request = { ...range, ...(place.from === 0 ? {} : { start_revision: String(place.from) }) }
@@ -63,7 +68,7 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
 }
 
 /** Passes one response to the follower, and advances `place` past it. Throws Refused if the member has cancelled the watch. */
-function deliver(message: WireWatch, place: Place, follower: Follower): void {
+function deliver(message: WireWatch, place: WatchPosition, follower: Follower): void {
   // Skip revisions that were compacted.
   const oldest = Number(message.compact_revision ?? 0)
   if (place.from > 0 && oldest > place.from) follower.onGap(place.from, oldest - 1)

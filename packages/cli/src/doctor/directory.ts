@@ -38,13 +38,13 @@ export async function checkDirectory(subject: string, report: Report): Promise<F
   }
 }
 
-interface Place {
+interface CheckedDirectory {
   readonly fileSystem: FileSystem
   readonly directory: string
 }
 
 /** Verifies the files of a data directory. The caller must hold the directory's lock. */
-export async function checkFiles(subject: string, place: Place, report: Report): Promise<Finding> {
+export async function checkFiles(subject: string, place: CheckedDirectory, report: Report): Promise<Finding> {
   const { fileSystem, directory } = place
   if (!(await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) && (await fileSystem.exists(`${directory}/tables/MANIFEST`)))
     return { level: 'problem', subject, text: 'CORRUPT: the identity file is missing', next: NEW_IDENTITY }
@@ -62,7 +62,7 @@ export async function checkFiles(subject: string, place: Place, report: Report):
   return { level: 'ok', subject, text: `all files are intact; the log ends at index ${lastIndex}, term ${lastTerm}` }
 }
 
-async function adviceFor({ fileSystem, directory }: Place, found: Exclude<Diagnosis, { damage: null }>): Promise<string> {
+async function adviceFor({ fileSystem, directory }: CheckedDirectory, found: Exclude<Diagnosis, { damage: null }>): Promise<string> {
   if (found.isRepairable) return LOCAL_REPAIR
   if (found.isAlone === undefined) return found.damage.hint ?? REPLACE
   if (!found.isAlone) return found.fetchesFrom === undefined ? PEER_REPAIR : FETCH

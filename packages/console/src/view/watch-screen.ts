@@ -2,7 +2,7 @@
 import { parseKey, showKey } from '../bytes.js'
 import { formatCount, plural, sentence } from '../format.js'
 import { Refused } from '../gateway.js'
-import { follow, gapLine, type Line, lineOf, Place, Tail } from '../watch.js'
+import { follow, gapLine, type Line, lineOf, WatchPosition, Tail } from '../watch.js'
 import { timeOf } from './chart.js'
 import type { Context, Screen } from './context.js'
 import { button, commandLine, h, setText } from './dom.js'
@@ -51,15 +51,15 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
   const same = h('div', {}, commandLine(commands.watch(new Uint8Array(0))))
   /** Cancels the current watch; null if there is none. A watch is also cancelled while the page is hidden, and resumes afterwards. */
   let abort: AbortController | null = null
-  let watched: Place | null = null
+  let watched: WatchPosition | null = null
   /** The position at which a refused watch resumes after a login. */
-  let refused: Place | null = null
+  let refused: WatchPosition | null = null
   const stop = (): void => {
     abort?.abort()
     abort = null
     setText(start, 'Watch')
   }
-  const begin = (place = new Place(parseKey(field.value))): void => {
+  const begin = (place = new WatchPosition(parseKey(field.value))): void => {
     const { prefix } = place
     const mine = new AbortController()
     abort = mine
