@@ -300,7 +300,7 @@ describe('bad input', () => {
     made.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 7, max: 9 } }))
     await made.closed
     expect(made.responses).toMatchObject([
-      { type: 'error', id: 0, error: { code: 'VERSION_MISMATCH', message: expect.stringMatching(/1 to 2.*7 to 9/) } },
+      { type: 'error', id: 0, error: { code: 'VERSION_MISMATCH', message: expect.stringMatching(/1 to 3.*7 to 9/) } },
     ])
   })
 
