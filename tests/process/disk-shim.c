@@ -1,7 +1,8 @@
 /*
  * LD_PRELOAD library for disk faults. While the file named by DISK_FAIL_WRITE, DISK_FAIL_SYNC or DISK_FAIL_READ exists, those
  * calls fail for *.seg files: reads with EIO, the others with ENOSPC. While the file named by DISK_REFUSE exists, renames fail with EPERM
- * and each appends a byte to that file.
+ * and each appends a byte to that file. While the file named by DISK_HANG_LOG or DISK_HANG_SPARE exists, the syncs of the log's segments
+ * or of its spares do not return.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -35,7 +36,20 @@ ssize_t pread64(int fd, void *bytes, size_t length, off64_t offset) {
 ssize_t pwrite(int, const void *, size_t, off_t) __attribute__((alias("pwrite64")));
 ssize_t pread(int, void *, size_t, off_t) __attribute__((alias("pread64")));
 
-int fdatasync(int fd) { return fails(fd, "DISK_FAIL_SYNC", ENOSPC) ? -1 : syscall(SYS_fdatasync, fd); }
+static void hang(int fd, const char *variable, const char *prefix) {
+  const char *flag = getenv(variable);
+  char link[32], path[4096] = {0};
+  if (!flag) return;
+  snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+  if (readlink(link, path, sizeof path - 1) < 0 || !strstr(path, prefix)) return;
+  while (access(flag, F_OK) == 0) usleep(10000);
+}
+
+int fdatasync(int fd) {
+  hang(fd, "DISK_HANG_LOG", "/wal-");
+  hang(fd, "DISK_HANG_SPARE", "/spare-");
+  return fails(fd, "DISK_FAIL_SYNC", ENOSPC) ? -1 : syscall(SYS_fdatasync, fd);
+}
 
 int rename(const char *from, const char *to) {
   const char *flag = getenv("DISK_REFUSE");
