@@ -10,6 +10,7 @@ import { connect, openStore, Replica, replicate } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { HOST, pickPort } from '../support/ports.mjs'
 import { balsad, freeUrl } from './deployment.mjs'
+import { Table } from './table-machine.mjs'
 
 /** System programs. They do not come from an npm package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
@@ -50,32 +51,6 @@ function losePowerWhenFull(dataDir) {
 
 const ignore = () => undefined
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
-
-/** A key/value state machine. The command `key=value` sets a key, and `key` alone deletes it. */
-class Table {
-  /** @type {Map<string, string>} */
-  #values = new Map()
-
-  apply(/** @type {readonly { command: Uint8Array }[]} */ batch) {
-    return batch.map(({ command }) => {
-      const [key = '', value] = Buffer.from(command).toString().split('=')
-      return value === undefined ? this.#values.delete(key) : this.#values.set(key, value).has(key)
-    })
-  }
-
-  query = () => [...this.#values.keys()]
-  freesSpace = (/** @type {Uint8Array} */ command) => !Buffer.from(command).includes('=')
-
-  async *snapshot() {
-    for (const [key, value] of [...this.#values]) yield Buffer.from(`${key}=${value};`)
-  }
-
-  async restore(/** @type {AsyncIterable<Uint8Array>} */ chunks) {
-    let text = ''
-    for await (const chunk of chunks) text += Buffer.from(chunk).toString()
-    this.#values = new Map([...text.matchAll(/(\w+)=(\w*);/g)].map(([, key = '', value = '']) => [key, value]))
-  }
-}
 
 /**
  * @typedef {Record<'set' | 'remove', (key: string) => Promise<unknown>> & { keys(): Promise<string[]>, close(): Promise<void> }} App

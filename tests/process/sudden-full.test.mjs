@@ -6,8 +6,10 @@ import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { openStore, replicate } from 'balsa'
+import { openStore, Replica, replicate } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
+import { HOST, pickPort } from '../support/ports.mjs'
+import { Table } from './table-machine.mjs'
 
 /** System programs. They do not come from an npm package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
@@ -29,17 +31,36 @@ function fillDisk() {
 
 const freeDisk = () => execFileSync(MOUNT, ['-o', `remount,${AMPLE}`, root])
 const ignore = () => undefined
-const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+const FULL_MESSAGE = 'the disk is full: writes are refused until there is free space'
+const logged = new Set()
+const error = (/** @type {object} */ _fields, /** @type {string} */ message) => void logged.add(message)
+const logger = { debug: ignore, info: ignore, warn: ignore, error }
 
 /**
- * @typedef {{ set(key: string, value: string): Promise<unknown>, has(key: string): Promise<boolean>, close(): Promise<void> }} App
- * @type {Record<string, (dataDir: string) => Promise<App>>}
+ * @typedef {object} App
+ * @property {(key: string, value: string) => Promise<unknown>} set
+ * @property {(key: string) => Promise<unknown>} remove
+ * @property {(key: string) => Promise<boolean>} has
+ * @property {() => Promise<void>} close
  */
+
+/** @param {string} dataDir @param {boolean} shared @returns {Promise<App>} */
+async function storeIn(dataDir, shared) {
+  const store = await openStore({ dataDir, shared, logger, deadlineMs: 30_000 })
+  return {
+    set: (key, value) => store.put(key, value),
+    remove: (key) => store.delete(key),
+    has: async (key) => (await store.get(key)) !== null,
+    close: () => store.close(),
+  }
+}
+
+const members = { a: `${HOST}:${await pickPort()}` }
+
+/** @type {Record<string, (dataDir: string) => Promise<App>>} */
 const ENTRY_POINTS = {
-  async openStore(dataDir) {
-    const store = await openStore({ dataDir, logger, deadlineMs: 30_000 })
-    return { set: (key, value) => store.put(key, value), has: async (key) => (await store.get(key)) !== null, close: () => store.close() }
-  },
+  openStore: (dataDir) => storeIn(dataDir, false),
+  'a shared store': (dataDir) => storeIn(dataDir, true),
 
   async replicate(dataDir) {
     const app = await replicate({
@@ -47,9 +68,28 @@ const ENTRY_POINTS = {
       logger,
       timeoutMs: 30_000,
       initial: { values: /** @type {Map<string, string>} */ (new Map()) },
-      commands: { set: (state, /** @type {string} */ key, /** @type {string} */ value) => void state.values.set(key, value) },
+      commands: {
+        set: (state, /** @type {string} */ key, /** @type {string} */ value) => void state.values.set(key, value),
+        remove: (state, /** @type {string} */ key) => state.values.delete(key),
+      },
     })
-    return { set: app.commands.set, has: (key) => app.read(({ values }) => values.has(key)), close: () => app.close() }
+    return {
+      set: app.commands.set,
+      remove: app.commands.remove,
+      has: (key) => app.read(({ values }) => values.has(key)),
+      close: () => app.close(),
+    }
+  },
+
+  async Replica(dataDir) {
+    const replica = await Replica.open({ id: 'a', members, dataDir, logger, stateMachine: () => new Table() })
+    await replica.waitFor('caught-up')
+    return {
+      set: (key, value) => replica.propose(Buffer.from(`${key}=${value}`)),
+      remove: (key) => replica.propose(Buffer.from(key)),
+      has: async (key) => (await replica.read(undefined)).includes(key),
+      close: () => replica.close(),
+    }
   },
 }
 
@@ -76,4 +116,33 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
       await until(() => app.set('after', '').then(() => true, ignore), { what: 'writes to resume', timeoutMs: 60_000 })
     })
   }
+
+  test(`${name}, closed while small: opens on a full disk, reads, deletes, and loses nothing`, OPTIONS, async (context) => {
+    const dataDir = mkdtempSync(join(root, 'data-'))
+    let app = await open(dataDir)
+    context.after(() => {
+      freeDisk()
+      return app.close()
+    })
+    await app.set('kept', '')
+    await app.set('deleted', '')
+    await app.close()
+    fillDisk()
+    logged.clear()
+    app = await open(dataDir)
+    assert.ok(await app.has('kept'))
+    await app.remove('deleted')
+    // A store lacks its reserve, and so refuses writes. The others learn of the full disk from the first write that does not fit.
+    const isStore = /store/i.test(name)
+    const large = app.set('large', VALUE)
+    if (isStore) await assert.rejects(large, { code: 'NO_SPACE' })
+    else await until(() => logged.has(FULL_MESSAGE) || undefined, { what: 'the full disk to be logged' })
+    assert.ok(await app.has('kept'))
+    freeDisk()
+    if (!isStore) await large
+    await until(() => app.set('after', '').then(() => true, ignore), { what: 'writes to resume', timeoutMs: 60_000 })
+    await app.close()
+    app = await open(dataDir)
+    assert.deepEqual(await Promise.all(['kept', 'deleted', 'large', 'after'].map(app.has)), [true, false, !isStore, true])
+  })
 }
