@@ -1,11 +1,10 @@
-import { Client, EtcdStore, type Login } from '@balsa/client'
+import { Client, type EtcdStore, type Login } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom, type TlsOptions } from '@balsa/host'
 import { dialerFor, formatAddress, outsideContext, parseAddress, requireNetwork, requireTls } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { checkOptions, type OptionKinds } from '@balsa/raft/internal'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
-import { NodeHttp2Dialer } from './http2-dialer.js'
 import { processWarning, SecretAccess } from './secret-access.js'
 
 /** Options of {@link connect} for client ports. */
@@ -127,7 +126,7 @@ async function openClient(options: AnyOptions, warn: (message: string) => void):
       return whenReachable(client, credentials, () => client.status(call))
     }
     case 'etcd': {
-      const store = EtcdStore.open({ ...common, dialer: new NodeHttp2Dialer(() => credentials.current) })
+      const store = (await import('./etcd-store.js')).openEtcdStore(common, credentials)
       return whenReachable(store, credentials, () => store.reached(call))
     }
     default:
