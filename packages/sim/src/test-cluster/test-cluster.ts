@@ -13,14 +13,11 @@ import {
   type StateMachine,
 } from '@balsa/raft'
 import { checkOptions, messageOf, type OptionKinds } from '@balsa/raft/internal'
-import { invariantsOf } from '../invariants/index.js'
-import { type NetworkConditions } from '../network/sim-network.js'
-import { converged, describeMembers } from '../swarm/convergence.js'
+import type { NetworkConditions } from '../network/sim-network.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { Trace } from '../world/trace.js'
-import { memberOf, World } from '../world/world.js'
-import { SharedTime } from './shared-time.js'
-import { TestMachines } from './test-machines.js'
+import type { World } from '../world/world.js'
+import { createTestWorld, type TestWorld } from './test-world.js'
 
 /** Options of `testCluster` for a `StateMachine`. */
 export interface TestClusterOptions<Result, Query, Answer> {
@@ -66,7 +63,6 @@ const DEFAULT_LIMIT_MS = 60_000
 /** Extra time for a running member to report a call's timeout itself, because its error is more precise. */
 const LATE_ANSWER_MS = 100
 const JOIN_POLL_MS = 100
-const CLUSTER_ID = 1
 const SURVEY_EVERY_MS = 1000
 const RUN_PROMISES_EVERY_MS = 10
 
@@ -84,18 +80,16 @@ export const traceOf = (cluster: TestCluster<unknown, unknown, unknown>): Trace 
 export class TestCluster<Result, Query, Answer> {
   /** The seed that replays this run. */
   readonly seed: number
+  readonly #simulation: TestWorld
   readonly #world: World
-  readonly #time: SharedTime
-  readonly #machines: TestMachines
   readonly #wiped = new Set<number>()
   #isClosed = false
 
-  private constructor(world: World, seed: number, machines: TestMachines) {
-    this.#machines = machines
-    this.#world = world
-    this.#time = new SharedTime(world)
-    this.seed = seed
-    traces.set(this, world.trace)
+  private constructor(simulation: TestWorld) {
+    this.#simulation = simulation
+    this.#world = simulation.world
+    this.seed = simulation.seed
+    traces.set(this, simulation.world.trace)
   }
 
   /** Starts all members and waits until they have a leader. Throws INVALID for bad options. */
@@ -103,29 +97,8 @@ export class TestCluster<Result, Query, Answer> {
     options: TestClusterOptions<Result, Query, Answer>,
   ): Promise<TestCluster<Result, Query, Answer>> {
     checkOptions('testCluster', options, OPTIONS)
-    const { size = 3, seed = 1 } = options
-    const machines = new TestMachines(options as TestClusterOptions<unknown, unknown, unknown>)
-    if (!(Number.isInteger(size) && size >= 1 && size <= 7))
-      throw new BalsaError('INVALID', `a test cluster has 1 to 7 members, not ${size}`)
-    const bounds = { maxPendingProposals: Infinity, maxPendingReads: Infinity, maxUncommittedBytes: Infinity, maxCommandBytes: Infinity }
-    const world = new World({
-      seed,
-      size,
-      clusterId: CLUSTER_ID,
-      core: options.core ?? {},
-      snapshots: options.snapshots ?? {},
-      limits: options.limits ?? {},
-      storage: { segmentBytes: 64 * 1024 },
-      network: options.network ?? {},
-      disk: {},
-      crashStyle: { lost: 0.4, prefix: 0.2, subset: 0.2, torn: 0.2 },
-      killShare: 0.3,
-      clock: (_member, random) => ({ offsetMs: random.int(1_000_000), rate: 1, turnMs: 0 }),
-      ...machines.worldOptions,
-      observers: [...invariantsOf(bounds).all, ...machines.observers],
-    })
-    const cluster = new TestCluster<Result, Query, Answer>(world, seed, machines)
-    for (const member of world.members) member.start()
+    const cluster = new TestCluster<Result, Query, Answer>(createTestWorld(options as TestClusterOptions<unknown, unknown, unknown>))
+    for (const member of cluster.#world.members) member.start()
     cluster.#survey()
     cluster.#runPromises()
     try {
@@ -235,7 +208,7 @@ export class TestCluster<Result, Query, Answer> {
 
   /** Adds a member with an empty disk, and advances time until it votes. Resolves to its id. Rejects with DEADLINE without a quorum. */
   add(): Promise<number> {
-    return this.#join((id) => ({ type: 'add', member: memberOf(id), promote: true, witness: false }))
+    return this.#join((id) => ({ type: 'add', member: this.#simulation.memberOf(id), promote: true, witness: false }))
   }
 
   /**
@@ -248,7 +221,7 @@ export class TestCluster<Result, Query, Answer> {
     this.crash(member)
     lost.out = true
     this.#wiped.add(member)
-    return await this.#join((id) => ({ type: 'replace', id: lost.id, member: memberOf(id) }))
+    return await this.#join((id) => ({ type: 'replace', id: lost.id, member: this.#simulation.memberOf(id) }))
   }
 
   async #join(changeFor: (id: number) => MembershipChange): Promise<number> {
@@ -273,7 +246,7 @@ export class TestCluster<Result, Query, Answer> {
   async close(): Promise<void> {
     this.#isClosed = true
     for (const member of this.#world.members) this.#world.crash(member, 'close', 'kill')
-    await this.#machines.close()
+    await this.#simulation.machines.close()
   }
 
   #usable(member: number): SimMember {
@@ -315,18 +288,18 @@ export class TestCluster<Result, Query, Answer> {
 
   /** Advances virtual time. */
   async advance(ms: number): Promise<void> {
-    await this.#guarded(() => this.#time.run(this.#world.nowMs + ms))
+    await this.#guarded(() => this.#simulation.time.run(this.#world.nowMs + ms))
   }
 
   /** Advances time until `condition` holds, checking it after every event. Rejects with DEADLINE after `limitMs`. */
   async until(condition: () => boolean, limitMs: number = DEFAULT_LIMIT_MS, what = 'the condition'): Promise<void> {
-    await this.#guarded(() => this.#time.run(this.#world.nowMs + limitMs, condition))
+    await this.#guarded(() => this.#simulation.time.run(this.#world.nowMs + limitMs, condition))
     if (!condition()) throw this.#error(`timed out after ${limitMs} ms of virtual time waiting for ${what}`)
   }
 
   /** Advances time until all running members have one leader and equal logs, fully committed and applied. */
   async converge(limitMs: number = DEFAULT_LIMIT_MS): Promise<void> {
-    await this.until(() => converged(this.#world, true), limitMs, 'agreement of all running members')
+    await this.until(() => this.#simulation.hasConverged(), limitMs, 'agreement of all running members')
   }
 
   #replica(member: number): SimReplica {
@@ -353,7 +326,7 @@ export class TestCluster<Result, Query, Answer> {
     })
     watched.catch(() => undefined)
     const waitMs = (Number.isFinite(timeoutMs) ? timeoutMs : DEFAULT_LIMIT_MS) + LATE_ANSWER_MS
-    await this.#guarded(() => this.#time.run(this.#world.nowMs + waitMs, () => settled || life?.alive !== true))
+    await this.#guarded(() => this.#simulation.time.run(this.#world.nowMs + waitMs, () => settled || life?.alive !== true))
     if (settled) return watched
     const what = life?.alive === true ? 'has not answered in time' : 'has crashed before it answered'
     throw new BalsaError(unanswered, `member ${member} ${what}: ${this.#describe()}\n${this.#advice()}`)
@@ -376,7 +349,7 @@ export class TestCluster<Result, Query, Answer> {
 
   #describe(): string {
     const pending = this.#world.members.flatMap(({ id, life }) => [...(life?.pendingCalls ?? [])].map((call) => `${call} of member ${id}`))
-    const members = describeMembers(this.#world)
+    const members = this.#simulation.describeMembers()
     if (pending.length === 0) return members
     return `still pending: ${pending.join(', ')}. Virtual time waits for real I/O only in a DiskStateMachine that is passed as open. ${members}`
   }
