@@ -9,15 +9,17 @@
  *     types/                    the declarations, marked as CommonJS so that both kinds of module may import them
  *     NAME-HASH.cjs             the code, which the entry points and balsactl share
  *     balsad.js                 the server in one file, which V8 optimizes better
- *     worker-source.cjs         the code of a member's thread as one string, which survives an application's bundler
- *     member.worker.cjs         runs that string
+ *     worker-source.cjs         the code of a member's thread as strings, which survive an application's bundler
+ *     member.worker.cjs         runs those strings
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { linkEntries } from './bundle/chunks.mjs'
 import { writeCommonJs } from './bundle/commonjs.mjs'
-import { inlinedLibraries, isExternal, SHARED_WORKER, writeWorker } from './bundle/inlined.mjs'
+import { inlinedLibraries, isExternal } from './bundle/inlined.mjs'
 import { LATE_BUILTINS } from './bundle/late-builtins.mjs'
+import { LATE_CALLS } from './bundle/late-calls.mjs'
+import { SHARED_WORKER, writeWorker } from './bundle/worker.mjs'
 import { joinModules } from './join-modules.mjs'
 import { root } from './processes.mjs'
 
@@ -120,9 +122,16 @@ async function writeLibraries() {
       {
         input: { ...entries, balsactl: compiled('bin/balsactl') },
         external: isExternal,
-        plugins: [libraries, SHARED_WORKER, LATE_BUILTINS],
+        plugins: [libraries, SHARED_WORKER, LATE_BUILTINS, LATE_CALLS],
       },
-      { keyv: compiled('keyv'), connect: join(root, 'packages/node/dist/connect.js'), index: compiled('index') },
+      {
+        keyv: compiled('keyv'),
+        connect: join(root, 'packages/node/dist/connect.js'),
+        index: compiled('index'),
+        shared: join(root, 'packages/node/dist/embedded/shared/shared-member.js'),
+        replica: join(root, 'packages/node/dist/replica/node-member.js'),
+        store: join(root, 'packages/server/dist/member/member-parts.js'),
+      },
     ),
     writeWorker(join(root, 'packages/node/dist/embedded/member.worker.js'), libraries, BUNDLE),
   ])

@@ -14,21 +14,22 @@ export const OUTPUT = { format: 'esm', comments: { jsdoc: false }, minify: { com
 /**
  * Turns `import('./module.js')` into a static import. In a single file, the bundler wraps every module behind a dynamic import in a
  * function and declares its constants and classes with `var`. V8 then loads and checks them at every use instead of inlining them.
- * @type {import('rolldown').Plugin}
+ * @param {readonly string[]} [exceptions] the imports that stay dynamic @returns {import('rolldown').Plugin}
  */
-export const STATIC_IMPORTS = {
+export const staticImports = (exceptions = []) => ({
   name: 'static-imports',
   transform(code) {
     /** @type {string[]} */
     const imports = []
-    const body = code.replace(/\bimport\(('\.[^']+')\)/g, (_, /** @type {string} */ path) => {
+    const body = code.replace(/\bimport\(('\.[^']+')\)/g, (call, /** @type {string} */ path) => {
+      if (exceptions.includes(path.slice(1, -1))) return call
       const name = `imported${imports.length}`
       imports.push(`import * as ${name} from ${path}`)
       return `Promise.resolve(${name})`
     })
     return [body, ...imports].join('\n')
   },
-}
+})
 
 /**
  * Bundles a built module and its imports from this repository into one file. V8 optimizes calls within a module better, and one file loads
@@ -41,7 +42,7 @@ export async function joinModules(entry, file) {
     input: entry,
     platform: 'node',
     external: FOREIGN,
-    plugins: [STATIC_IMPORTS],
+    plugins: [staticImports()],
     experimental: NO_MODULE_COMMENTS,
   })
   await bundle.write({ ...OUTPUT, file, codeSplitting: false })

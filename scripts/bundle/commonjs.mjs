@@ -10,6 +10,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, posix } from 'node:path'
 import { parseAst } from 'rolldown/parseAst'
 import { Visitor } from 'rolldown/utils'
+import { REQUIRE_NOW } from './late-calls.mjs'
 
 /** @typedef {import('rolldown').OutputChunk} Chunk */
 
@@ -23,7 +24,7 @@ const TIMERS_FILE = 'timers.cjs'
 const LARGE_CHUNK_LENGTH = 20_000
 
 /** Returns the expression that loads a module. @param {string} name @param {string} importer */
-function load(name, importer) {
+function loadInPackage(name, importer) {
   if (TIMERS.includes(name)) return `require("./${posix.relative(posix.dirname(importer), TIMERS_FILE)}")["${name}"]`
   // An application's ES bundle cannot `require` Node's modules.
   return `${name.startsWith('node:') ? 'process.getBuiltinModule' : 'require'}("${name}")`
@@ -35,8 +36,8 @@ const nameOf = (node) => ('name' in node ? node.name : node.value)
 /** Escapes all other characters, because a single one makes V8 keep the whole source in two bytes per character. @param {string} code */
 export const asAscii = (code) => code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
-/** @param {Chunk} chunk */
-function toCommonJs({ code, fileName }) {
+/** @param {Chunk} chunk @param {typeof loadInPackage} load */
+export function toCommonJs({ code, fileName }, load) {
   /** @type {{ start: number, end: number, text: string }[]} */
   const edits = []
   /** @param {{ start: number, end: number }} node @param {string} text */
@@ -45,6 +46,8 @@ function toCommonJs({ code, fileName }) {
   const refuse = ({ start, end }) => {
     throw new Error(`bundle: cannot convert ${code.slice(start, end)} in ${fileName}`)
   }
+  /** The calls of REQUIRE_NOW, by the position of their `import()`. @type {Map<number, { start: number, end: number }>} */
+  const synchronous = new Map()
   new Visitor({
     ImportDeclaration(node) {
       const module = load(node.source.value, fileName)
@@ -62,10 +65,18 @@ function toCommonJs({ code, fileName }) {
     FunctionDeclaration: ({ id }) => id?.name === 'require' && refuse(id),
     ExportAllDeclaration: refuse,
     ExportDefaultDeclaration: refuse,
+    CallExpression(node) {
+      if (node.callee.type !== 'Identifier' || node.callee.name !== REQUIRE_NOW) return
+      const [argument] = node.arguments
+      if (argument?.type === 'ImportExpression') synchronous.set(argument.start, node)
+      else refuse(node)
+    },
     // Jest refuses `import()` by default.
     ImportExpression(node) {
-      if (node.source.type !== 'Literal') refuse(node)
-      else replace(node, `Promise.resolve().then(() => ${load(String(node.source.value), fileName)})`)
+      if (node.source.type !== 'Literal') return refuse(node)
+      const [module, call] = [load(String(node.source.value), fileName), synchronous.get(node.start)]
+      if (call === undefined) replace(node, `Promise.resolve().then(() => ${module})`)
+      else replace(call, module)
     },
     MetaProperty(node) {
       if (node.meta.name === 'import') replace(node, IMPORT_META)
@@ -112,7 +123,7 @@ function writeWrapper(entry, file, lengths) {
 }
 
 /** @param {readonly Chunk[]} chunks */
-function requireNoCycle(chunks) {
+export function requireNoCycle(chunks) {
   const left = new Map(chunks.map(({ fileName, imports }) => [fileName, imports]))
   while (left.size > 0) {
     const { size } = left
@@ -132,7 +143,7 @@ export function writeCommonJs(chunks, folder) {
   for (const chunk of chunks) {
     const file = join(folder, chunk.fileName)
     mkdirSync(dirname(file), { recursive: true })
-    writeFileSync(file, asAscii(toCommonJs(chunk)))
+    writeFileSync(file, asAscii(toCommonJs(chunk, loadInPackage)))
     if (chunk.isEntry) writeWrapper(chunk, file, lengths)
   }
 }

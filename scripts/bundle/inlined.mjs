@@ -1,17 +1,14 @@
 // @ts-check
-/** Embeds the files that Balsa needs at run time as modules, because an application's bundler keeps only what is imported. */
-import { readFileSync, writeFileSync } from 'node:fs'
+/** Embeds the libraries that Balsa needs at run time as modules, because an application's bundler keeps only what is imported. */
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
-import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT, STATIC_IMPORTS } from '../join-modules.mjs'
+import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT } from '../join-modules.mjs'
 import { root } from '../processes.mjs'
-import { asAscii } from './commonjs.mjs'
-import { LATE_BUILTINS } from './late-builtins.mjs'
 
 const { resolve } = createRequire(import.meta.url)
 const WS = '\0ws'
-const WORKER_SOURCE = 'worker-source.cjs'
 
 /** CommonJS output options. They avoid `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
 const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
@@ -63,37 +60,3 @@ export const inlinedLibraries = async () =>
       ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
     ]),
   )
-
-/** Makes the bundle import the file that `writeWorker` writes. @type {import('rolldown').Plugin} */
-export const SHARED_WORKER = {
-  name: 'shared-worker',
-  resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
-}
-
-/**
- * The code of member.worker.cjs. It extracts the worker's source from the string literal, which is much faster than letting V8 parse it.
- * Node's compile cache, if the user has turned it on, covers only code that is compiled as a module.
- */
-const WORKER = `const { readFileSync } = require('node:fs')
-const { join } = require('node:path')
-const { compileFunction } = require('node:vm')
-
-const filename = join(__dirname, '${WORKER_SOURCE}')
-const unescaped = (text) => text.slice(text.indexOf('\`') + 1, text.lastIndexOf('\`')).replace(/\\\\(.)/g, '$1')
-const source = unescaped(readFileSync(filename, 'utf8'))
-if (require('node:module').getCompileCacheDir?.() && module._compile) module._compile(source, filename)
-else compileFunction(source, ['exports', 'require', '__filename'], { filename })({}, require, filename)
-`
-
-/**
- * @param {string} entry the compiled entry point of a member's thread
- * @param {import('rolldown').Plugin} libraries @param {string} folder
- */
-export async function writeWorker(entry, libraries, folder) {
-  // Wrap the code in a function, because declarations at the top level of a script would replace globals.
-  const script = `(() => {${await scriptOf({ input: entry, plugins: [libraries, STATIC_IMPORTS, LATE_BUILTINS] })}\n})()`
-  // Use a template literal, which keeps the line breaks, so that stack traces point into this file.
-  const literal = `\`${asAscii(script).replace(/[\\`]|\$(?=\{)/g, '\\$&')}\``
-  writeFileSync(join(folder, WORKER_SOURCE), `const source = ${literal}\nexports.workerSource = () => source\n`)
-  writeFileSync(join(folder, 'member.worker.cjs'), WORKER)
-}

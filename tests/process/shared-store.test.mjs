@@ -7,6 +7,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { dailyCallConformance, storeConformance } from '@balsa/kv/conformance'
 // Not the bundle, because the conformance suite must get instances of its own classes.
@@ -90,9 +91,22 @@ test("takes over after a deploy has deleted Balsa's files", async (context) => {
     rmSync(copy, { recursive: true })
     await host.kill()
     assert.equal(await store.increment('n'), 1)
+    assert.equal((await (await machine.open()).backup(join(machine.parent, 'saved'))).revision, 2)
   } finally {
     await store.close()
   }
+})
+
+test("serves its first backup to another process after a deploy has deleted Balsa's files", async (context) => {
+  const machine = new Machine(context)
+  const copy = join(machine.parent, 'balsa')
+  cpSync(new URL('.', import.meta.resolve('balsa')), copy, { recursive: true })
+  await machine.start({}, { module: pathToFileURL(join(copy, 'index.cjs')).href })
+  rmSync(copy, { recursive: true })
+  // The request uses gRPC, whose code the member compiles only now.
+  const store = await machine.open()
+  await store.put('key', 'value')
+  assert.equal((await store.backup(join(machine.parent, 'saved'))).revision, 2)
 })
 
 test('takes over from a thread that is terminated', async (context) => {
