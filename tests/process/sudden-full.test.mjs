@@ -2,7 +2,7 @@
 /** A new store's log is small, but it survives an ample disk that fills at once. The disk is a large tmpfs, which is then shrunk. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -141,6 +141,10 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
     freeDisk()
     if (!isStore) await large
     await until(() => app.set('after', '').then(() => true, ignore), { what: 'writes to resume', timeoutMs: 60_000 })
+    // The log has its placeholder again, for the next time that the disk fills.
+    const holdsRoom = (/** @type {string} */ file) =>
+      file.startsWith('spare-') && (statSync(join(dataDir, file), { throwIfNoEntry: false })?.size ?? 0) >= 4 * 2 ** 20
+    await until(() => readdirSync(dataDir).find(holdsRoom), { what: 'the placeholder' })
     await app.close()
     app = await open(dataDir)
     assert.deepEqual(await Promise.all(['kept', 'deleted', 'large', 'after'].map(app.has)), [true, false, !isStore, true])

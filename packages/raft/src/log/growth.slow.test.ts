@@ -117,6 +117,28 @@ it('opens and grows on a disk that has filled while it was closed', async () => 
   expect(await sizesOf(disk, isSegmentName)).toEqual([64 * KIB, MIB])
 })
 
+it.each([
+  { isReportTrue: true, spares: [16 * MIB] },
+  { isReportTrue: false, spares: [] },
+])('tries once to take its placeholder when a full disk reports free space (%o)', async ({ isReportTrue, spares }) => {
+  const disk = new MemoryFileSystem({ capacityBytes: 20 * MIB })
+  await (await openGrowingStorage(disk)).close()
+  await fill(disk)
+  let reportedBytes = MIB
+  const space = logSpaceOf(() => reportedBytes, new ManualClock(), disk)
+  const storage = await openGrowingStorage(waitingFileSystem(disk, space), { [LOG_SPACE]: space })
+  const created = new Set<string>()
+  disk.beforeOperation = ({ operation, path }) => void (operation === 'write' && path.includes('spare') && created.add(path))
+  await append(storage, 1, [100, 100])
+  expect(created.size).toBe(0)
+  reportedBytes = 2 ** 40
+  if (isReportTrue) await disk.remove(`${DIRECTORY}/ballast`)
+  await append(storage, 3, [100, 100, 100, 100, 100])
+  expect([await sizesOf(disk, isSpareName), created.size]).toEqual([spares, 1])
+  await storage.close()
+  expect(await sizesOf(disk, isSpareName)).toEqual([])
+})
+
 it.each(CRASH_MODES)('keeps what was acknowledged after a crash at any step of its growth (mode %s)', async (mode) => {
   const disk = new MemoryFileSystem()
   const points: { readonly disk: MemoryFileSystem; readonly acknowledged: number }[] = []

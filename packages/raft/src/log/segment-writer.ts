@@ -293,6 +293,7 @@ export class SegmentWriter {
       this.#nextSequence = this.#encoder.nextSequence
       this.#encoder.begin(this.#nextSequence)
       this.#recordDurable()
+      this.#options.spares.restorePlaceholder()
       if (active.offset * 2 > active.info.capacity) this.#options.spares.prepare()
     })
   }

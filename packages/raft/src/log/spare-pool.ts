@@ -47,6 +47,9 @@ export class SparePool {
   #smallSizes: number[] = []
   #readySmall: Omit<Spare, 'handle'> | null = null
   #placeholder: string | null = null
+  /** Whether the placeholder did not fit when the log opened, and is still wanted. */
+  #lacksPlaceholder = false
+  #restoringPlaceholder: Promise<void> | null = null
   #nextNumber = 1
   /** After a failure, probably on a full disk, it stays set until `take`. Each further try would briefly take the free space. */
   #preparing: Promise<void> | null = null
@@ -90,7 +93,18 @@ export class SparePool {
     this.#smallSizes = SMALL_SEGMENT_BYTES.filter((bytes) => bytes > capacity)
     await this.#holdPlaceholder().catch((error: unknown) => {
       if (!isDiskFull(error)) throw error
+      this.#lacksPlaceholder = true
     })
+  }
+
+  /**
+   * Creates the placeholder that did not fit when the log opened, if the disk now reports room for two. It tries only once, because the
+   * report may miss a quota, and each try would briefly take the free space.
+   */
+  restorePlaceholder(): void {
+    if (!this.#lacksPlaceholder || (this.#space?.workingBytes(this.#directory) ?? 0) < 2 * this.#segmentBytes) return
+    this.#lacksPlaceholder = false
+    this.#restoringPlaceholder = this.#holdPlaceholder().catch(() => undefined)
   }
 
   /** Whether a segment of this size is one of a growing log's first ones. */
@@ -147,7 +161,9 @@ export class SparePool {
 
   /** Deletes the placeholder. If that fails, the next startup removes it. */
   async close(): Promise<void> {
+    this.#lacksPlaceholder = false
     await this.idle()
+    await this.#restoringPlaceholder
     const path = this.#placeholder
     this.#placeholder = null
     if (path !== null) await this.#nonWaiting.remove(path).catch(() => undefined)
@@ -200,9 +216,14 @@ export class SparePool {
       }
     }
     this.#smallSizes = []
+    await this.#restoringPlaceholder
     const path = this.#placeholder
     this.#placeholder = null
-    if (path === null || !(await this.#fileSystem.exists(path))) return this.#create(this.#segmentBytes)
+    if (path === null || !(await this.#fileSystem.exists(path))) {
+      const spare = await this.#create(this.#segmentBytes)
+      this.#lacksPlaceholder = false
+      return spare
+    }
     // Write the zeros again: the kernel may have failed to write the placeholder's pages back, and then treats them as clean.
     return this.#fill(await this.#spareFileSystem.open(path, 'readwrite'), path, this.#segmentBytes)
   }
