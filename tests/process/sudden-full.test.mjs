@@ -31,10 +31,7 @@ function fillDisk() {
 
 const freeDisk = () => execFileSync(MOUNT, ['-o', `remount,${AMPLE}`, root])
 const ignore = () => undefined
-const FULL_MESSAGE = 'the disk is full: writes are refused until there is free space'
-const logged = new Set()
-const error = (/** @type {object} */ _fields, /** @type {string} */ message) => void logged.add(message)
-const logger = { debug: ignore, info: ignore, warn: ignore, error }
+const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
 
 /**
  * @typedef {object} App
@@ -128,25 +125,26 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
     await app.set('deleted', '')
     await app.close()
     fillDisk()
-    logged.clear()
     app = await open(dataDir)
     assert.ok(await app.has('kept'))
     await app.remove('deleted')
-    // A store lacks its reserve, and so refuses writes. The others learn of the full disk from the first write that does not fit.
+    // A store lacks its reserve, and so refuses writes at once. The others have kept the room of a whole segment.
     const isStore = /store/i.test(name)
-    const large = app.set('large', VALUE)
-    if (isStore) await assert.rejects(large, { code: 'NO_SPACE' })
-    else await until(() => logged.has(FULL_MESSAGE) || undefined, { what: 'the full disk to be logged' })
+    let count = 0
+    const write = async () => {
+      for (; ; count++) await app.set(`key${count}`, VALUE)
+    }
+    await assert.rejects(write(), { code: 'NO_SPACE' })
+    assert.equal(count === 0, isStore)
     assert.ok(await app.has('kept'))
     freeDisk()
-    if (!isStore) await large
     await until(() => app.set('after', '').then(() => true, ignore), { what: 'writes to resume', timeoutMs: 60_000 })
     // The log has its placeholder again, for the next time that the disk fills.
     const holdsRoom = (/** @type {string} */ file) =>
       file.startsWith('spare-') && (statSync(join(dataDir, file), { throwIfNoEntry: false })?.size ?? 0) >= 4 * 2 ** 20
-    await until(() => readdirSync(dataDir).find(holdsRoom), { what: 'the placeholder' })
+    if (isStore) await until(() => readdirSync(dataDir).find(holdsRoom), { what: 'the placeholder' })
     await app.close()
     app = await open(dataDir)
-    assert.deepEqual(await Promise.all(['kept', 'deleted', 'large', 'after'].map(app.has)), [true, false, !isStore, true])
+    assert.deepEqual(await Promise.all(['kept', 'deleted', 'key0', 'after'].map(app.has)), [true, false, !isStore, true])
   })
 }

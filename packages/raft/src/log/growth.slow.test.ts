@@ -135,8 +135,19 @@ it.each([
   if (isReportTrue) await disk.remove(`${DIRECTORY}/ballast`)
   await append(storage, 3, [100, 100, 100, 100, 100])
   expect([await sizesOf(disk, isSpareName), created.size]).toEqual([spares, 1])
-  await storage.close()
-  expect(await sizesOf(disk, isSpareName)).toEqual([])
+})
+
+it.each([
+  { hasKeptReserve: true, spares: [] },
+  { hasKeptReserve: false, spares: [16 * MIB] },
+])('only a store gives up its placeholder when it closes (%o)', async ({ hasKeptReserve, spares }) => {
+  const disk = new MemoryFileSystem()
+  const space = Object.assign(
+    logSpaceOf(() => 2 ** 40, new ManualClock(), disk),
+    { hasKeptReserve },
+  )
+  await (await openGrowingStorage(disk, { [LOG_SPACE]: space })).close()
+  expect(await sizesOf(disk, isSpareName)).toEqual(spares)
 })
 
 it.each(CRASH_MODES)('keeps what was acknowledged after a crash at any step of its growth (mode %s)', async (mode) => {

@@ -4,7 +4,7 @@
  *
  * A whole segment takes 64 fsyncs to create, so a new log begins with smaller ones. But a segment's unused part is also what keeps a member
  * working when its disk fills. So while the segments are small, a placeholder file holds the space of a whole one. The placeholder is
- * written but not synced. It becomes the first whole segment, earlier than planned if the disk is full, or is deleted when the log closes.
+ * written but not synced. It becomes the first whole segment, earlier than planned if the disk is full.
  */
 import { BalsaError, messageOf } from '../base/errors.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
@@ -159,14 +159,17 @@ export class SparePool {
     await this.#preparing
   }
 
-  /** Deletes the placeholder. If that fails, the next startup removes it. */
+  /**
+   * Deletes a store's placeholder, so that a small store has a small directory. Any other member leaves it for its next start: if the disk
+   * fills meanwhile, only a log with room lets it go on until it notices. The next startup removes what is left, and so frees that space.
+   */
   async close(): Promise<void> {
     this.#lacksPlaceholder = false
     await this.idle()
     await this.#restoringPlaceholder
     const path = this.#placeholder
     this.#placeholder = null
-    if (path !== null) await this.#nonWaiting.remove(path).catch(() => undefined)
+    if (path !== null && this.#space?.hasKeptReserve !== false) await this.#nonWaiting.remove(path).catch(() => undefined)
   }
 
   /** Returns an open, preallocated file of at least `bytes`. Its contents are durable, but its name need not be. */
