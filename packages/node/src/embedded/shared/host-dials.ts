@@ -6,6 +6,8 @@
  * heartbeats of `web` wait unread in a buffer. That costs `web` one poll, so `mail` does not take it for suspended.
  */
 import type { Socket } from 'node:net'
+// Not the globals, which a test's fake timers replace.
+import { clearTimeout, setTimeout } from 'node:timers'
 import type { SocketEntry, SocketsDirectory } from '@balsa/host/internal'
 import { codeOf } from '@balsa/raft/internal'
 import { greet, type Greeting } from './handshake.js'

@@ -15,6 +15,8 @@
  * takes it for a host that has not responded yet, and waits too.
  */
 import type { Socket } from 'node:net'
+// Not the globals, which a test's fake timers replace.
+import { clearInterval, setInterval } from 'node:timers'
 import type { SocketsDirectory } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { drawClaimName, type Opener, MEMBER_PREFIX } from './openings.js'
