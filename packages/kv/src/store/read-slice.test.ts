@@ -3,11 +3,11 @@ import { expect, it, vi } from 'vitest'
 import { ReadSlice } from './read-slice.js'
 
 /** A slice whose clock moves only when the test says so. */
-function started() {
+function started(isWriting = false) {
   const time = { nowMs: 0 }
   const deferred: (() => void)[] = []
   const clock: Pick<Clock, 'now' | 'defer'> = { now: () => time.nowMs, defer: (callback) => void deferred.push(callback) }
-  const slice = new ReadSlice(clock as Clock)
+  const slice = new ReadSlice(clock as Clock, () => isWriting)
   const run = (read: () => string | undefined): Promise<string> => slice.run(read, async () => 'requested')
   return { time, run, nextIteration: () => deferred.splice(0).forEach((callback) => callback()) }
 }
@@ -33,9 +33,12 @@ it('sends a request for a postponed read that fails, and for those that exceed t
   expect(await results).toEqual(['requested', 'read until 8', 'read until 11', 'requested'])
 })
 
-it('lets the event loop run after 20 gets of 5 microseconds, so that the writes beside them advance', () => {
-  const { time, run } = started()
-  const read = vi.fn(() => String((time.nowMs += 0.005)))
-  for (let gets = 0; gets < 200; gets++) void run(read)
-  expect(read.mock.calls.length).toBe(20)
+it.each([
+  { isWriting: true, gets: 13 },
+  { isWriting: false, gets: 128 },
+])('lets the event loop run sooner while a write is pending (%o)', ({ isWriting, gets }) => {
+  const { time, run } = started(isWriting)
+  const read = vi.fn(() => String((time.nowMs += 1 / 128)))
+  for (let left = 500; left > 0; left--) void run(read)
+  expect(read.mock.calls.length).toBe(gets)
 })
