@@ -96,6 +96,39 @@ it('a distant updateMany wins against a loop on its second key', async () => {
   expect(own).toBe(1)
 })
 
+it('a distant updateMany wins against a loop on a key that it only reads', async () => {
+  const { cluster, leader, open, repeat } = await setup()
+  const [near, far] = [await open(leader, 0), await open(leader, 40)]
+  const stop = repeat(() => near.json.update('k', addOne))
+  const [copy] = await cluster.run(far.json.updateMany(['copy', 'k'], ([, k = 0]) => [k, undefined], { deadlineMs: 1000 }))
+  expect(await stop()).toBeGreaterThan(copy ?? Infinity)
+})
+
+it('updates that share only a key that nobody writes do not wait for each other', async () => {
+  const { cluster, leader, open, repeat, timed } = await setup()
+  const [near, far, bystander] = [await open(leader, 0), await open(leader, 40), await open(leader, 0)]
+  const count = ({ json }: typeof near, key: string) => json.updateMany(['config', key], ([, n]) => [undefined, addOne(n)])
+  const waitsMs: number[] = []
+  const stops = [repeat(() => count(near, 'k')), repeat(async () => waitsMs.push(await timed(count(bystander, 'own'))))]
+  for (let left = 3; left > 0; left--) await cluster.run(count(far, 'k'))
+  for (const stop of stops) await stop()
+  expect(Math.max(...waitsMs)).toBeLessThan(30)
+})
+
+it('an update that keeps losing to plain writes stops delaying other updates', async () => {
+  const { cluster, leader, open, repeat, sleep, timed } = await setup()
+  const [writer, far, near] = [await open(leader, 10), await open(leader, 40), await open(leader, 0)]
+  const stops = [repeat(() => writer.store.increment('k'))]
+  const update = far.json.update('k', addOne, { deadlineMs: 10_000 })
+  await cluster.run(sleep(1500))
+  const waitsMs: number[] = []
+  stops.push(repeat(async () => waitsMs.push(await timed(near.store.update('k', () => undefined))) && sleep(10)))
+  await cluster.run(sleep(1500))
+  for (const stop of stops) await stop()
+  await cluster.run(update)
+  expect(Math.max(...waitsMs)).toBeLessThan(30)
+})
+
 it('a single race reserves nothing', async () => {
   const { cluster, leader, open, reserved } = await setup()
   const [near, far] = [await open(leader, 0), await open(leader, 40)]
