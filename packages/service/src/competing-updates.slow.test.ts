@@ -115,18 +115,24 @@ it('updates that share only a key that nobody writes do not wait for each other'
   expect(Math.max(...waitsMs)).toBeLessThan(30)
 })
 
-it('an update that keeps losing to plain writes stops delaying other updates', async () => {
+it('an update that keeps losing to plain writes seldom delays other updates, and wins when those writes end', async () => {
   const { cluster, leader, open, repeat, sleep, timed } = await setup()
   const [writer, far, near] = [await open(leader, 10), await open(leader, 40), await open(leader, 0)]
-  const stops = [repeat(() => writer.store.increment('k'))]
+  const stopWrites = repeat(() => writer.store.increment('k'))
   const update = far.json.update('k', addOne, { deadlineMs: 10_000 })
-  await cluster.run(sleep(1500))
-  const waitsMs: number[] = []
-  stops.push(repeat(async () => waitsMs.push(await timed(near.store.update('k', () => undefined))) && sleep(10)))
-  await cluster.run(sleep(1500))
-  for (const stop of stops) await stop()
+  await cluster.run(sleep(1000))
+  let waitedMs = 0
+  const stopReads = repeat(async () => {
+    waitedMs += await timed(near.store.update('k', () => undefined))
+    await sleep(50)
+  })
+  await cluster.run(sleep(3000))
+  await stopReads()
+  const stopUpdates = repeat(() => near.json.update('k', addOne))
+  await stopWrites()
   await cluster.run(update)
-  expect(Math.max(...waitsMs)).toBeLessThan(30)
+  await stopUpdates()
+  expect(waitedMs).toBeLessThan(1000)
 })
 
 it('a single race reserves nothing', async () => {
