@@ -163,6 +163,24 @@ for (const [call, parts] of Object.entries({
   })
 }
 
+test('a test cluster with files works under fake timers that were installed after the import', LIMIT, async (context) => {
+  const { write, start } = await appDirectory(context)
+  write(
+    'app.js',
+    `import { testCluster } from 'balsa'
+    const open = () => ({ ...${MACHINE}, apply: (batch) => batch.map(({ command }) => command[0]), durable: { appliedIndex: 0, flush() {} } })
+    const { nextTick } = process
+    process.nextTick = () => undefined
+    const cluster = await testCluster({ size: 1, open })
+    const result = await cluster.propose(Uint8Array.of(3))
+    await cluster.close()
+    process.nextTick = nextTick
+    console.log(String(result))`,
+  )
+  const app = start(['app.js'])
+  assert.deepEqual([await app.exited, app.output()], [0, '3\n'])
+})
+
 test('test clusters work after a test runner has emptied the module cache, as `jest.resetModules` does', LIMIT, async (context) => {
   const { write, start } = await appDirectory(context)
   write(

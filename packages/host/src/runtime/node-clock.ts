@@ -12,6 +12,9 @@ const MAX_DELAY_MS = 0x7fff_ffff
 /** Fractional delays of at least this many ms are rounded up. Node.js can fire a timer 2 ms early, which would cost a second wake-up. */
 const ROUND_UP_FROM_MS = 20
 
+/** Captured when `balsa` is imported, for code that loads later. By then a test may have installed fake timers. */
+export const realNextTick = process.nextTick.bind(process)
+
 /** Uses a promise, because fake timers in a user's tests can swallow a call of `process.nextTick` or `queueMicrotask`. */
 const beforeInput = (callback: () => void): void => outsideContext(() => void Promise.resolve().then(callback))
 

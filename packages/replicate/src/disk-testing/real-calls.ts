@@ -1,10 +1,11 @@
 import { clearTimeout, setTimeout } from 'node:timers'
+import { realNextTick } from '@balsa/host/internal'
 import { exactSettle, type Life, type Settle } from '@balsa/sim/internal'
 
 /** How long virtual time waits for one call, in real time. */
 const LIMIT_MS = 30_000
 
-const drainPromises = exactSettle(globalThis) as Settle
+const drainPromises = exactSettle({ process: { nextTick: realNextTick } }) as Settle
 
 /**
  * Stops virtual time while a state machine does real I/O. The simulation gets the results one by one, in call order, so that the
