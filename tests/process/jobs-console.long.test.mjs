@@ -105,7 +105,7 @@ test('the console shows jobs, and retries and cancels them', { skip: chromiumPat
   assert.match(await row('Schedules', 'report').innerText(), /30 2 1 1 \* Europe\/Berlin\s+never\s+\d{4}-/)
   await row('Jobs', dead).getByText('550 no such user').first().click()
   await row('Jobs', dead).getByText('Payload').click()
-  assert.match(await row('Jobs', dead).innerText(), /jobs-console\.test\.mjs[^]*\{"to":"<img src=x/)
+  assert.match(await row('Jobs', dead).innerText(), /jobs-console\.long\.test\.mjs[^]*\{"to":"<img src=x/)
   assert.equal(await page.locator('main img, .jobs button').count(), 0)
 
   await page.getByLabel('Allow changes').check()
