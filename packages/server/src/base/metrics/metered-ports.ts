@@ -33,10 +33,23 @@ export type PortMetrics = Pick<
 /** The first byte of a message is its type. */
 const typeOf = (message: Uint8Array): MessageTypeName => MESSAGE_TYPES[message[0] ?? 0] ?? replicaMessageType(message) ?? 'unknown'
 
+/** The series of one type of message. Looking them up for each message would slow a single read noticeably. */
+interface Traffic {
+  readonly messages: { value: number }
+  readonly bytes: { value: number }
+}
+
+function count({ messages, bytes }: Traffic, message: Uint8Array): void {
+  messages.value += 1
+  bytes.value += message.length
+}
+
 export class MeteredTransport implements Transport {
   readonly #inner: Transport
   readonly #metrics: PortMetrics
   readonly #lateHeartbeats: LateHeartbeats | undefined
+  readonly #received = new Map<MessageTypeName, Traffic>()
+  readonly #sent = new Map<Lane, Map<MessageTypeName, Traffic>>()
 
   constructor(inner: Transport, metrics: PortMetrics, lateHeartbeats?: LateHeartbeats) {
     this.#lateHeartbeats = lateHeartbeats
@@ -45,13 +58,10 @@ export class MeteredTransport implements Transport {
   }
 
   start(handlers: TransportHandlers): Promise<void> {
-    const { messagesReceived, bytesReceived } = this.#metrics
     return this.#inner.start({
       ...handlers,
       onMessage: (from, message) => {
-        const labels = { type: typeOf(message) }
-        messagesReceived.increment(labels)
-        bytesReceived.increment(labels, message.length)
+        count(this.#receivedOf(typeOf(message)), message)
         this.#metrics.peers.of(from).receivedBytes += message.length
         handlers.onMessage(from, message)
       },
@@ -71,11 +81,10 @@ export class MeteredTransport implements Transport {
   }
 
   send(to: MemberId, lane: Lane, message: Uint8Array, version?: number, isResponse?: boolean): void {
-    const labels = { type: typeOf(message), lane }
-    this.#metrics.messagesSent.increment(labels)
-    this.#metrics.bytesSent.increment(labels, message.length)
+    const type = typeOf(message)
+    count(this.#sentOf(type, lane), message)
     this.#metrics.peers.of(to).sentBytes += message.length
-    this.#lateHeartbeats?.sent(to, labels.type)
+    this.#lateHeartbeats?.sent(to, type)
     this.#inner.send(to, lane, message, version, isResponse)
   }
 
@@ -85,6 +94,24 @@ export class MeteredTransport implements Transport {
 
   close(): Promise<void> {
     return this.#inner.close()
+  }
+
+  #receivedOf(type: MessageTypeName): Traffic {
+    const known = this.#received.get(type)
+    if (known !== undefined) return known
+    const { messagesReceived, bytesReceived } = this.#metrics
+    const traffic = { messages: messagesReceived.series({ type }), bytes: bytesReceived.series({ type }) }
+    this.#received.set(type, traffic)
+    return traffic
+  }
+
+  #sentOf(type: MessageTypeName, lane: Lane): Traffic {
+    const known = this.#sent.get(lane)?.get(type)
+    if (known !== undefined) return known
+    const { messagesSent, bytesSent } = this.#metrics
+    const traffic = { messages: messagesSent.series({ type, lane }), bytes: bytesSent.series({ type, lane }) }
+    this.#sent.set(lane, new Map(this.#sent.get(lane)).set(type, traffic))
+    return traffic
   }
 }
 

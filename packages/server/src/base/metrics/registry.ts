@@ -139,6 +139,11 @@ export class Counter<L extends LabelSets = Record<never, never>> extends Series<
     invariant(by >= 0, 'a counter only grows', { name: this.name, by })
     this.cell(labels).value += by
   }
+
+  /** Returns one series, for a caller that adds to it too often to look it up each time. */
+  series(labels: LabelValues<L>): { value: number } {
+    return this.cell(labels)
+  }
 }
 
 export class Gauge<L extends LabelSets = Record<never, never>> extends Series<L> {
