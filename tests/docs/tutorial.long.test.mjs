@@ -13,7 +13,7 @@ test('the tutorial quotes the files that it runs', () => {
   for (const [file, code] of [
     ['shop.mjs', codeOf('docs/tutorial.md#a-single-node', 'js')],
     ['shop.mjs', codeOf('docs/tutorial.md#a-queue', 'js')],
-    ['shop.long.test.mjs', codeOf('docs/tutorial.md#a-test', 'js')],
+    ['shop.test.mjs', codeOf('docs/tutorial.md#a-test', 'js')],
     ['server.mjs', codeOf('docs/tutorial.md#three-instances', 'js')],
   ])
     assert.ok(readFileSync(join(root, `examples/fastify/${file}`), 'utf8').includes(String(code)), `${file} lacks:\n${code}`)
