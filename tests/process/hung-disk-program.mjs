@@ -13,8 +13,9 @@ const log = (/** @type {object} */ _fields, /** @type {string} */ message) => {
 }
 const options = { dataDir: scenario, logger: { debug: log, info: log, warn: log, error: log } }
 
-async function startStore() {
-  const store = await openStore({ ...options, deadlineMs: 60_000 })
+/** @param {boolean} shared */
+async function startStore(shared) {
+  const store = await openStore({ ...options, shared, deadlineMs: 60_000 })
   return { write: (/** @type {Uint8Array} */ bytes) => store.put('key', bytes), close: () => store.close() }
 }
 
@@ -33,7 +34,7 @@ async function startReplica() {
   return { write: (/** @type {Uint8Array} */ bytes) => replica.propose(bytes), close: () => replica.close() }
 }
 
-const app = await (entryPoint === 'openStore' ? startStore() : startReplica())
+const app = await (entryPoint === 'Replica' ? startReplica() : startStore(entryPoint === 'A shared store'))
 const write = (/** @type {number} */ bytes) => app.write(new Uint8Array(bytes)).then(() => console.log('written'))
 
 writeFileSync(`${scenario}.hung`, '')

@@ -18,7 +18,7 @@ const shim = join(scratch, 'shim.so')
 if (isSupported) execFileSync('cc', ['-shared', '-fPIC', '-o', shim, beside('disk-shim.c')])
 after(() => rmSync(scratch, { recursive: true, force: true }))
 
-for (const entryPoint of ['openStore', 'Replica']) {
+for (const entryPoint of ['openStore', 'A shared store', 'Replica']) {
   test(`${entryPoint} reports a disk that hangs at the first write, and one that hangs while the log grows`, OPTIONS, async () => {
     const cwd = mkdtempSync(join(scratch, 'app-'))
     const scenario = async (/** @type {string} */ name, /** @type {string} */ variable) => {
