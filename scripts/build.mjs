@@ -1,16 +1,14 @@
 // @ts-check
 /** `npm run build`: compiles the console and every package, then bundles `balsa` and the playground. npm runs it before packing. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildIfChanged } from './build-stamp.mjs'
+import { manifestOf } from './manifest.mjs'
 import { root, tool } from './processes.mjs'
 
-/** @param {string} folder @returns {{ name: string, workspaces: string[] }} */
-const manifestOf = (folder) => JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
-
 // After a pull that adds a package, the compiler would store its errors about the missing link, and repeat them even after `npm ci`.
-const needed = ['@typescript/native', ...manifestOf('.').workspaces.map((folder) => manifestOf(folder).name)]
+const needed = ['@typescript/native', ...manifestOf(root).workspaces.map((folder) => manifestOf(join(root, folder)).name)]
 const missing = needed.find((name) => !existsSync(join(root, 'node_modules', name)))
 if (missing !== undefined) {
   console.error(`build: ${missing} is not installed. Run \`npm ci\` in the root of the repository first.`)

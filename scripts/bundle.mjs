@@ -21,18 +21,13 @@ import { LATE_BUILTINS } from './bundle/late-builtins.mjs'
 import { LATE_CALLS } from './bundle/late-calls.mjs'
 import { SHARED_WORKER, writeWorker } from './bundle/worker.mjs'
 import { joinModules } from './join-modules.mjs'
+import { manifestOf } from './manifest.mjs'
 import { root } from './processes.mjs'
 
 const BALSA = join(root, 'packages/balsa')
 const BUNDLE = join(BALSA, 'dist/bundle')
 const TYPES = join(BUNDLE, 'types')
 const OWN_ENTRIES = ['index', 'keyv', 'socket-io', 'express-session', 'express-rate-limit', 'fastify-session', 'fastify-rate-limit']
-
-/** @typedef {{ name: string, version: string, workspaces: string[], exports: Record<string, Target> }} Manifest */
-/** @typedef {{ types: string, default: string }} Target */
-
-/** @param {string} folder @returns {Manifest} */
-const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
 
 /** The declaration files that the entry points import, directly or not. */
 function publicDeclarations() {

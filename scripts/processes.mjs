@@ -1,10 +1,10 @@
 // @ts-check
 /** How the scripts start other programs: own process group, a deadline, output kept or shown, nothing left behind. */
 import { spawn } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
+import { manifestOf } from './manifest.mjs'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
 const MODULES = join(root, 'node_modules')
@@ -125,8 +125,6 @@ export async function build(command) {
   process.exit(exitCode)
 }
 
-/** @param {string} folder */
-const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
 
 /**
  * The script of a development dependency's program. `run` starts it through Node.js, because Windows cannot execute node_modules/.bin.
@@ -135,7 +133,7 @@ const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.jso
 export function tool(name) {
   for (const dependency of Object.keys(manifestOf(root).devDependencies)) {
     const { bin } = manifestOf(join(MODULES, dependency))
-    const script = typeof bin === 'string' && dependency === name ? bin : bin?.[name]
+    const script = (typeof bin === 'string' ? { [dependency]: bin } : bin)?.[name]
     if (script !== undefined) return join(MODULES, dependency, script)
   }
   throw new Error(`no development dependency has a program named ${name}`)

@@ -1,17 +1,15 @@
 // @ts-check
 /** Reads the public API from the packages' sources. A name is supported unless its entry point marks it `@deprecated`. */
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 import { entryPoints } from '../bundle.mjs'
+import { manifestOf } from '../manifest.mjs'
 import { root } from '../processes.mjs'
 
 /** @typedef {{ entry: string, name: string, symbol: ts.Symbol, isDeprecated: boolean }} Export */
 
 /** @param {string} compiled */
 const sourceOf = (compiled) => compiled.replace(/^(.*[\\/])dist([\\/].*)\.js$/, '$1src$2.ts')
-/** @param {string} folder */
-const manifestOf = (folder) => JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
 
 export const isGenerated = (/** @type {string} */ file) => /[\\/]src[\\/]generated[\\/]/.test(file)
 
@@ -25,8 +23,8 @@ export const entries = () =>
 
 /** Creates a TypeScript program that resolves `@balsa/NAME` to its sources, so that no build is needed. */
 export function createProgram() {
-  const paths = manifestOf('.').workspaces.flatMap((/** @type {string} */ folder) => {
-    const { name, exports } = manifestOf(folder)
+  const paths = manifestOf(root).workspaces.flatMap((folder) => {
+    const { name, exports } = manifestOf(join(root, folder))
     if (name === 'balsa') return []
     return Object.entries(exports).map(([path, target]) => [name + path.slice(1), [sourceOf(join(root, folder, target.default))]])
   })
