@@ -3,11 +3,11 @@ import { expect, it, vi } from 'vitest'
 import { ReadSlice } from './read-slice.js'
 
 /** A slice whose clock moves only when the test says so. */
-function started(isWriting = false) {
+function started(hasPendingCall = false) {
   const time = { nowMs: 0 }
   const deferred: (() => void)[] = []
   const clock: Pick<Clock, 'now' | 'defer'> = { now: () => time.nowMs, defer: (callback) => void deferred.push(callback) }
-  const slice = new ReadSlice(clock as Clock, () => isWriting)
+  const slice = new ReadSlice(clock as Clock, () => hasPendingCall)
   const run = (read: () => string | undefined): Promise<string> => slice.run(read, async () => 'requested')
   return { time, run, nextIteration: () => deferred.splice(0).forEach((callback) => callback()) }
 }
@@ -34,10 +34,10 @@ it('sends a request for a postponed read that fails, and for those that exceed t
 })
 
 it.each([
-  { isWriting: true, gets: 13 },
-  { isWriting: false, gets: 128 },
-])('lets the event loop run sooner while a write is pending (%o)', ({ isWriting, gets }) => {
-  const { time, run } = started(isWriting)
+  { hasPendingCall: true, gets: 13 },
+  { hasPendingCall: false, gets: 128 },
+])('lets the event loop run sooner while a call is pending (%o)', ({ hasPendingCall, gets }) => {
+  const { time, run } = started(hasPendingCall)
   const read = vi.fn(() => String((time.nowMs += 1 / 128)))
   for (let left = 500; left > 0; left--) void run(read)
   expect(read.mock.calls.length).toBe(gets)
