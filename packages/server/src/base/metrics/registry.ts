@@ -140,7 +140,7 @@ export class Counter<L extends LabelSets = Record<never, never>> extends Series<
     this.cell(labels).value += by
   }
 
-  /** Returns one series, for a caller that adds to it too often to look it up each time. */
+  /** @internal Returns one series, for a caller that adds to it too often to look it up each time. */
   series(labels: LabelValues<L>): { value: number } {
     return this.cell(labels)
   }
