@@ -115,15 +115,15 @@ it('updates that share only a key that nobody writes do not wait for each other'
   expect(Math.max(...waitsMs)).toBeLessThan(30)
 })
 
-it('an update that keeps losing to plain writes seldom delays other updates, and wins when those writes end', async () => {
+it('an update that keeps losing to plain writes delays other updates for a bounded time each, and wins when those writes end', async () => {
   const { cluster, leader, open, repeat, sleep, timed } = await setup()
   const [writer, far, near] = [await open(leader, 10), await open(leader, 40), await open(leader, 0)]
   const stopWrites = repeat(() => writer.store.increment('k'))
   const update = far.json.update('k', addOne, { deadlineMs: 10_000 })
   await cluster.run(sleep(1000))
-  let waitedMs = 0
+  const waitsMs: number[] = []
   const stopReads = repeat(async () => {
-    waitedMs += await timed(near.store.update('k', () => undefined))
+    waitsMs.push(await timed(near.store.update('k', () => undefined)))
     await sleep(50)
   })
   await cluster.run(sleep(3000))
@@ -132,7 +132,21 @@ it('an update that keeps losing to plain writes seldom delays other updates, and
   await stopWrites()
   await cluster.run(update)
   await stopUpdates()
-  expect(waitedMs).toBeLessThan(1000)
+  expect(Math.max(...waitsMs)).toBeLessThan(MAX_RESERVATION_MS)
+})
+
+it('an update reserves its key however often it has lost', async () => {
+  const { cluster, leader, open, repeat } = await setup()
+  const [writer, far, near] = [await open(leader, 0), await open(leader, 40), await open(leader, 0)]
+  const stop = repeat(() => near.json.update('k', addOne))
+  let attempts = 0
+  const losingTenTimes = (n = 0): number => {
+    if (++attempts <= 10) void writer.store.increment('k')
+    return n + 1
+  }
+  await cluster.run(far.json.update('k', losingTenTimes))
+  await stop()
+  expect(attempts).toBe(11)
 })
 
 it('a single race reserves nothing', async () => {
