@@ -72,3 +72,11 @@ for (const [mix, checkouts] of Object.entries(MIXES)) {
     assert.equal(outcome.failed, 0, details(name, outcome))
   })
 }
+
+test('a distant client of 0.8.0 counts as before while the members and a nearer client are upgraded', () => {
+  const counter = busyLoad(3, [0.2, 40], 100, 'the same change')
+  const [released, ...upgraded] = [[before], [root, before], [root, root, before]].map(
+    (checkouts) => outcomesOf(checkouts, [counter])[counter.name],
+  )
+  for (const outcome of upgraded) assert.ok(outcome.failed <= released.failed, details(counter.name, outcome, released))
+})
