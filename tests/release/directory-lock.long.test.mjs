@@ -13,7 +13,8 @@ for (const release of UPGRADED_RELEASES) {
       const old = await contend(context, directory, { imitate, checkout })
       assert.equal(old.outcome, 'held')
       old.child.kill('SIGSTOP')
-      assert.match((await contend(context, directory, { imitate })).outcome, new RegExp(`^LOCKED .* by process ${old.child.pid} `))
+      const owner = release < '0.5.0' ? 'a process .* or of a release before 0.5.0' : `process ${old.child.pid}`
+      assert.match((await contend(context, directory, { imitate })).outcome, new RegExp(`^LOCKED .* by ${owner} `))
       await old.kill()
 
       const current = await contend(context, directory, { imitate })

@@ -145,13 +145,19 @@ function watchClaim(path: string, known: readonly string[], hasSystemLock: boole
   return { look, verify, lost: new Promise<BalsaError>((resolve) => (onLost = resolve)) }
 }
 
+/** Releases before 0.5.0 wrote random digits in place of the namespace's tag, so their claims look like those of another namespace. */
+function ownerOf(claim: string): string {
+  const pid = localPid(pidOf(claim), namespaceTagOf(claim))
+  return describeProcess(pid) + (pid === null ? ' or of a release before 0.5.0' : '')
+}
+
 function locked(directory: string, claim = ''): BalsaError {
   const hint = claim.startsWith(ownPrefix())
     ? `It is already open in this process: reuse that instance, or close it first. ${SHARING_HINT}`
     : 'One process per data directory: stop the other process, or use a different directory. ' +
       (claim === '' && process.platform !== 'win32' ? 'If a script runs flock on the directory, let it lock another path. ' : '') +
       `If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). ${SHARING_HINT}`
-  const owner = claim === '' ? '' : ` by ${describeProcess(localPid(pidOf(claim), namespaceTagOf(claim)))}`
+  const owner = claim === '' ? '' : ` by ${ownerOf(claim)}`
   return new BalsaError('LOCKED', `${directory} is in use${owner}`, { hint })
 }
 
