@@ -125,7 +125,6 @@ export async function build(command) {
   process.exit(exitCode)
 }
 
-
 /**
  * The script of a development dependency's program. `run` starts it through Node.js, because Windows cannot execute node_modules/.bin.
  * @param {string} name
