@@ -11,6 +11,9 @@ it.each(['openStore', 'replicate'] as const)('%s names the damaged log of the le
   await (await (entryPoint === 'openStore' ? openStore({ dataDir }) : replicate({ dataDir, initial: { n: 0 }, commands }))).close()
   const nodes = await Promise.all([site.start('m1'), site.start('m2', { join: true }), site.start('m3', { join: true })])
   for (const node of nodes) await node.add()
+  // `replicate` opens while it is still a learner. Until all three have left the joint configuration, a quorum may need m1.
+  const membersWithThreeVoters = () => site.log().match(/"voters":"m\d m\d m\d","outgoing":""/g)
+  await expect.poll(membersWithThreeVoters, { timeout: 60_000 }).toHaveLength(3)
   await nodes[0].close()
   await nodes[1].add()
   // The repair causes an election, which either peer may win.
