@@ -333,20 +333,19 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('a direct transfer works if only non-command entries lie between the state and the start of the log', async () => {
-    // The last compacted entry is the last command, or the no-op after it.
-    for (const trailingEntries of [1, 0]) {
-      const { cluster, leader, away } = await withOneBehind(0, trailingEntries)
-      const next = cluster.alive.find((member) => member !== leader) as TestMember
-      await cluster.run(leader.replica.transferLeadership(next.id))
-      await cluster.until(() => next.replica.status().appliedIndex > (machineOf(next).durable.appliedIndex ?? 0))
-      const { index } = await cluster.run(next.replica.takeSnapshot())
-      await cluster.until(() => next.replica.status().firstIndex === index + 1 - trailingEntries)
-      expect(machineOf(next).durable.appliedIndex).toBe(index - 1)
-      await cluster.restart(away)
-      await sameWords(cluster, words(0, 60))
-      await cluster.close()
-    }
+  // The last compacted entry is the no-op (0), the last command before it (1), or an earlier command.
+  it.each([0, 1, 2, 5])('a state that is behind the snapshot is sent without a new write (%i trailing entries)', async (trailing) => {
+    const { cluster, leader, away } = await withOneBehind(0, trailing)
+    const next = cluster.alive.find((member) => member !== leader) as TestMember
+    await cluster.run(leader.replica.transferLeadership(next.id))
+    await cluster.until(() => next.replica.status().appliedIndex > (machineOf(next).durable.appliedIndex ?? 0))
+    const { index } = await cluster.run(next.replica.takeSnapshot())
+    await cluster.until(() => next.replica.status().firstIndex === index + 1 - trailing)
+    expect(machineOf(next).durable.appliedIndex).toBe(index - 1)
+    await cluster.restart(away)
+    await sameWords(cluster, words(0, 60))
+    await cluster.until(() => machineOf(next).open === 0)
+    await cluster.close()
   })
 
   it('the service can take a snapshot while a transferred state is being installed', async () => {

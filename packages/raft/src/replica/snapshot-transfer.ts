@@ -122,7 +122,7 @@ export class SnapshotSender {
     const again = (): void => report({ type: 'snapshotReadFailed', peer })
     if (this.#sharing?.isEnabled() === true) {
       return this.#sharing
-        .open(peer)
+        .open(peer, meta.index)
         .then((offered) => (offered === null ? again() : report({ type: 'snapshotOffered', peer, meta: offered })))
     }
     const whole = this.#hooks.wholeInsteadOf(meta)

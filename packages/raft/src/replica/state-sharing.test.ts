@@ -16,7 +16,7 @@ it("keeps a shared state open while the peer's offset changes, even back to 0, a
     random: { next: () => 0.5 },
     catchUp: async () => undefined,
   })
-  const meta = (await sharing.open(peer)) ?? metaOf(0)
+  const meta = (await sharing.open(peer, metaOf(5).index)) ?? metaOf(0)
   const isOpenAt = (stored: number): boolean => {
     clock.advance(20_000)
     return sharing.find(peer, meta, stored) !== null

@@ -3,7 +3,7 @@ import type { ConsensusCore } from './consensus-core.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock, Random, Timer } from '../ports/clock.js'
 import type { SharedState, StateTransfer } from '../ports/shared-state.js'
-import type { MemberId, SnapshotMeta } from '../base/types.js'
+import type { LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
 import { asIndex } from '../base/types.js'
 
 /** A transfer without progress for this long is closed. If the peer returns, the transfer restarts. */
@@ -62,20 +62,26 @@ export class StateSharing {
     return shared.state
   }
 
-  /** Opens the current state for this peer and closes its previous one. Null if the caller must retry. */
-  async open(peer: MemberId): Promise<SnapshotMeta | null> {
+  /**
+   * Opens the current state for this peer and closes its previous one. Null if the caller must retry. The state replaces the snapshot at
+   * `snapshotIndex`, and the core accepts no older one.
+   *
+   * A state can be older, because only commands advance its index. For example, the last command is entry 8, a new leader's no-op is
+   * entry 9, and the service then takes a snapshot at 9. The state stays at 8 until it is flushed at 9.
+   */
+  async open(peer: MemberId, snapshotIndex: LogIndex): Promise<SnapshotMeta | null> {
     this.close(peer)
     const state = await this.#transfer.share()
     let meta: SnapshotMeta | null = null
     try {
-      if (!this.#stopped) meta = await this.#describe(state)
+      if (!this.#stopped && state.index >= snapshotIndex) meta = await this.#describe(state)
     } finally {
       if (meta === null || this.#stopped) state.close()
     }
     if (this.#stopped) return null
     if (meta === null) {
-      // If the log is compacted past the state's index, advance that index now. A new command would too, but may need this peer to commit.
-      if (state.index < this.#core.firstIndex) await this.#catchUp()
+      // If the snapshot or the log's start is past the state, advance the state now. A command would too, but may need this peer to commit.
+      if (state.index < Math.max(snapshotIndex, this.#core.firstIndex)) await this.#catchUp()
       return null
     }
     this.#shared.set(peer, { meta, state, stored: 0, advancedMs: this.#clock.now() })
