@@ -51,6 +51,8 @@ export async function firstAlive(sockets: SocketsDirectory, entries: readonly So
  *
  * - A deploy replaces `old1`, `old2` and `old3` in that order. When `old1` ends it is the oldest, so the member moves to `new1`, and stays.
  * - `server` runs beside short scripts. When a script that began after it ends, the member moves to `server`, and stays.
+ *
+ * An opening's age is its entry's file time. Within one tick of that clock the token decides, which can cost one more takeover.
  */
 export async function successorOf(sockets: SocketsDirectory, departedMs = -Infinity): Promise<(Opener & SocketEntry) | undefined> {
   const apps = listOpeners(sockets).flatMap((opener) => (opener.role === 'app' ? { ...opener, openedMs: sockets.createdMs(opener) } : []))

@@ -1,5 +1,5 @@
 /** Several openings in one process. tests/process has those that need processes and threads. */
-import { readdir, rm } from 'node:fs/promises'
+import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { SocketsDirectory } from '@balsa/host/internal'
 import { adapterLinkOf } from '@balsa/kv/internal'
@@ -70,11 +70,22 @@ async function hostAmong(all: readonly ManagedStore[]): Promise<ManagedStore | u
   return all.find((store) => names.some((name) => name.startsWith(memberPrefixOf(adapterLinkOf(store)?.incarnation?.token ?? ''))))
 }
 
+/** Opens a store whose file time is later than that of all earlier ones. In one process, two openings can otherwise fall into one tick. */
+async function openLater(): Promise<ManagedStore> {
+  const fileTime = async (): Promise<number> => {
+    await writeFile(join(parent, 'clock'), 'tick')
+    return (await stat(join(parent, 'clock'))).mtimeMs
+  }
+  const before = await fileTime()
+  await expect.poll(fileTime, { ...PATIENTLY, interval: 1 }).toBeGreaterThan(before)
+  return open()
+}
+
 /** Opens a store and closes the oldest of `queue`, `count` times. Returns how often the member has moved. */
 async function movesWhileReplacing(queue: ManagedStore[], count: number, lasting: readonly ManagedStore[] = []): Promise<number> {
   let moves = 0
   for (let round = 0; round < count; round++) {
-    queue.push(await open())
+    queue.push(await openLater())
     const host = await hostAmong([...lasting, ...queue])
     const oldest = queue.shift()
     if (oldest === host) moves++
@@ -85,17 +96,17 @@ async function movesWhileReplacing(queue: ManagedStore[], count: number, lasting
 }
 
 it('settles the member in a restarted server, among scripts that come and go', async () => {
-  const [former, ...scripts] = [await open(), await open(), await open(), await open()]
+  const [former, ...scripts] = [await openLater(), await openLater(), await openLater(), await openLater()]
   await former.close()
   await hostAmong(scripts)
-  const server = await open()
+  const server = await openLater()
   // The newest script of before the restart passes the member to the newest of after it, which passes it to the server.
   expect(await movesWhileReplacing(scripts, 12, [server])).toBe(2)
   expect((await hostAmong([server, ...scripts])) === server).toBe(true)
 })
 
 it('moves the member once in each rolling deploy', async () => {
-  const workers = [await open(), await open(), await open(), await open()]
+  const workers = [await openLater(), await openLater(), await openLater(), await openLater()]
   expect([await movesWhileReplacing(workers, 4), await movesWhileReplacing(workers, 4)]).toEqual([1, 1])
 })
 
