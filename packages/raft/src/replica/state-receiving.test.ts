@@ -74,6 +74,14 @@ it("accepts a new transfer once the applied index reaches the previous transfer'
   expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
 })
 
+it("accepts a new transfer if the applied index reached the previous transfer's state while that was still being stored", async () => {
+  const { receiving } = setUp()
+  const stored = receiving.receive(stateOf(7), 0, new Uint8Array(10))
+  receiving.applied(asIndex(7))
+  expect(await stored).toBe('complete')
+  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
+})
+
 it('refuses a state transfer if the state machine has no durable state', async () => {
   const { storage } = setUp()
   await expect(new StateReceiving(null, storage.snapshots).receive(stateOf(5), 0, new Uint8Array(4))).rejects.toMatchObject({

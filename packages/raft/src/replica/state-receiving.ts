@@ -21,6 +21,7 @@ export class StateReceiving {
   readonly #snapshots: SnapshotStore
   #receiving: Receiving | null = null
   #complete: SnapshotMeta | null = null
+  #appliedIndex = 0
 
   constructor(durable: DurableState | null, snapshots: SnapshotStore) {
     this.#durable = durable
@@ -43,6 +44,7 @@ export class StateReceiving {
 
   /** Forgets a received but uninstalled state once the log is applied to its index. `index` also counts entries that are not commands. */
   applied(index: LogIndex): void {
+    this.#appliedIndex = index
     if (this.#complete !== null && this.#complete.index <= index) this.#complete = null
   }
 
@@ -86,7 +88,8 @@ export class StateReceiving {
     if (durable === null || !(await state.finish())) return this.#restart()
     await this.#snapshots.adopt(meta, durable.reference(meta.index))
     this.#receiving = null
-    this.#complete = meta
+    // A new leader may have supplied the entries meanwhile. `applied` may then not be called again before the next transfer.
+    if (meta.index > this.#appliedIndex) this.#complete = meta
     return 'complete'
   }
 }
