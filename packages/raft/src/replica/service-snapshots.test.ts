@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { isInstalledName } from '../log/snapshot-store.js'
 import { TestReplicas } from './replicas.test-support.js'
 import { bytesOf } from './word-list.test-support.js'
 
@@ -43,4 +44,32 @@ it('a service can watch the log size and take the snapshots itself', async () =>
     expect(machine.words).toEqual(words)
     expect(replica.status().snapshotIndex).toBeGreaterThan(80)
   }
+})
+
+it('a peer gets the snapshot that has replaced a lost file at the same index, even if its bytes differ', async () => {
+  const cluster = await TestReplicas.open(3, { snapshots: { maxLogBytes: -1, trailingEntries: 0 } })
+  const leader = await cluster.leader()
+  const lagging = cluster.member((leader.id % 3) + 1)
+  await cluster.crash(lagging)
+  const words = Array.from({ length: 20 }, (_, position) => `w${position}`)
+  for (const word of words) await cluster.run(leader.replica.propose(bytesOf(word)))
+  const lost = await cluster.run(leader.replica.takeSnapshot())
+  await cluster.until(() => leader.replica.status().firstIndex > lost.index)
+
+  // A state machine may encode one state in several ways, for example with the time in a header.
+  const snapshot = leader.machine.snapshot.bind(leader.machine)
+  leader.machine.snapshot = async function* () {
+    yield* snapshot()
+    yield bytesOf(' ')
+  }
+  const [name] = (await leader.fileSystem.list('/data')).filter(isInstalledName)
+  expect(leader.storage.snapshots.markLost(`/data/${name}`)).toBe(true)
+  const replacement = await cluster.run(leader.replica.takeSnapshot())
+  expect(replacement.index).toBe(lost.index)
+  expect(replacement.checksum).not.toBe(lost.checksum)
+
+  await cluster.restart(lagging)
+  await cluster.until(() => lagging.machine.words.length === words.length)
+  expect(lagging.machine.words).toEqual(words)
+  await cluster.close()
 })

@@ -134,10 +134,17 @@ export class SnapshotTaker<Result> {
     return this.#machine.durable ?? null
   }
 
-  /** Returns null if `meta` contains the whole state. Otherwise resolves to a snapshot that does, or rejects like `take`. */
+  /** Returns null if `meta` can be sent as it is. Otherwise resolves to a snapshot with the whole state, or rejects like `take`. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
-    if (this.#durable === null || this.#isWhole(meta)) return null
+    if (this.#durable === null) return this.#replacementOf(meta)
+    if (this.#isWhole(meta)) return null
     return this.#take().then((latest) => (this.#isWhole(latest) ? latest : this.#awaitWhole(latest.index)))
+  }
+
+  /** A lost file is written again at the same index, possibly with other bytes. The core then still asks for the lost one. */
+  #replacementOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
+    const { latest } = this.#storage.snapshots
+    return latest?.index === meta.index && latest.checksum !== meta.checksum ? Promise.resolve(latest) : null
   }
 
   #isWhole({ index, checksum }: SnapshotMeta): boolean {

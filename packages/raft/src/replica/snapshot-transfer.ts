@@ -20,7 +20,7 @@ export interface TransferHooks {
 }
 
 export interface SendingHooks extends TransferHooks {
-  /** Returns null if `meta` contains the whole state. Otherwise returns a promise of a snapshot that does. */
+  /** Returns null if `meta` can be sent as it is. Otherwise returns a promise of a snapshot with the whole state. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null
 }
 
