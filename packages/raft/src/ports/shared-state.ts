@@ -7,7 +7,7 @@ import type { LogIndex } from '../base/types.js'
 export interface StateTransfer {
   /**
    * Returns a point-in-time view, which stays readable while the state changes. Resolves once everything up to its index is durable here.
-   * The caller must close it, because an open view may hold disk space.
+   * It must include all that an earlier `flush` has covered. The caller must close it, because an open view may hold disk space.
    */
   share(): Promise<SharedState>
   /**

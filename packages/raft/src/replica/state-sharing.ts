@@ -63,8 +63,8 @@ export class StateSharing {
   }
 
   /**
-   * Opens the current state for this peer and closes its previous one. Null if the caller must retry. The state replaces the snapshot at
-   * `snapshotIndex`, and the core accepts no older one.
+   * Opens the current state for this peer and closes its previous one. Null if the caller must retry. The state is sent in place of the
+   * snapshot at `snapshotIndex`, and the core accepts no older one.
    *
    * A state can be older, because only commands advance its index. For example, the last command is entry 8, a new leader's no-op is
    * entry 9, and the service then takes a snapshot at 9. The state stays at 8 until it is flushed at 9.
