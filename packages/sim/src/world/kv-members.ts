@@ -68,6 +68,8 @@ export class KvMembers {
       },
       opened: (replica) => {
         const service = this.#openService(life, machine, replica)
+        // The service's first proposal may write to the disk, where the process can crash. In that case `ended` has already run.
+        if (!life.alive) return
         const member = { life, machine, replica, service, startedMs }
         this.#running.set(life, member)
         compaction = this.#compactEarly(member)
