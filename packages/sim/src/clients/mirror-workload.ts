@@ -1,11 +1,13 @@
-import type { Client } from '@balsa/client'
-import type { Mirror } from '@balsa/kv'
+import { backendOptions, type ClientOptions, ClusterBackend } from '@balsa/client/internal'
+import type { Mirror, Store } from '@balsa/kv'
+import { SessionStore } from '@balsa/kv/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { violate } from '../invariants/violate.js'
 import { Violation } from '../world/violation.js'
 import { outcomeWithin, sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { CallLoops } from './call-loops.js'
+import { ExpiryLimits } from './expiry-limits.js'
 
 const ROOT = 'm/'
 /** Keys that are written and deleted only together. */
@@ -13,28 +15,24 @@ const GROUP = ['m/g/a', 'm/g/b', 'm/g/c'] as const
 const PLAIN = ['m/a', 'm/b'] as const
 const DEADLINE_MS = 6000
 const TTL_MS = 1000
-/** The longest that a mirror may show an expiring key. At cluster version 1 a mirror adds a second, because etcd rounds TTLs. */
-const MAX_SHOWN_MS = TTL_MS + 1001
 const MAX_STALE_MS = 2000
 const SAMPLE_MS = 50
 /** The time limit for each final call. It exceeds the 35 s that a client takes to give up on a silent watch. */
 const FINISH_MS = 60_000
 
 interface Acknowledged {
-  readonly client: Client
+  readonly client: Store
   readonly keys: readonly string[]
   readonly revision: number
   readonly atMs: number
 }
 
 interface Observed {
-  readonly client: Client
+  readonly client: Store
   readonly mirror: Mirror
   readonly maxStaleMs: number
   /** The `modRevision` of each key, as reported to the listener. */
   readonly told: Map<string, number>
-  /** The time at which the mirror first showed each expiring key, by lease id. */
-  readonly shownAtMs: Map<bigint, number>
   revision: number
 }
 
@@ -52,27 +50,26 @@ interface Observed {
 export class MirrorWorkload {
   readonly #world: World
   readonly #random: SeededRandom
-  readonly #clients: readonly Client[]
+  readonly #clients: readonly Store[]
   readonly #thinkMs: number
   readonly #loops: CallLoops
-  readonly #observed = new Map<Client, Observed>()
+  readonly #observed = new Map<Store, Observed>()
   readonly #acknowledged: Acknowledged[] = []
   /** The state of the keys without a TTL at each revision, as shown by the first mirror that reached that revision. */
   readonly #states = new Map<number, string>()
-  readonly #lookedUpAtMs = new Map<Client, Map<bigint, number>>()
+  readonly #expiryLimits = new Map<Store, ExpiryLimits>()
   #next = 1
 
-  constructor(world: World, clients: readonly Client[], thinkMs: number) {
+  constructor(world: World, clients: readonly ClientOptions[], thinkMs: number) {
     this.#world = world
     this.#random = world.random.fork()
-    this.#clients = clients
+    this.#clients = clients.map((options) => this.#openClient(options))
     this.#thinkMs = thinkMs
     this.#loops = new CallLoops(world, 'mirror client')
   }
 
   start(): void {
     for (const client of this.#clients) {
-      this.#recordLookups(client)
       this.#loops.repeat(this.#thinkMs, () => this.#write(client))
       this.#loops.repeat(this.#thinkMs, () => this.#openOrSync(client, DEADLINE_MS))
     }
@@ -95,7 +92,16 @@ export class MirrorWorkload {
     for (const client of this.#clients) void client.close()
   }
 
-  async #write(client: Client): Promise<void> {
+  /** Builds a client's store from its parts, because `Client` does not expose the backend. */
+  #openClient(options: ClientOptions): Store {
+    const backend = new ClusterBackend(backendOptions(options))
+    const limits = new ExpiryLimits(backend, () => this.#world.nowMs, TTL_MS)
+    const client = new SessionStore(backend, options)
+    this.#expiryLimits.set(client, limits)
+    return client
+  }
+
+  async #write(client: Store): Promise<void> {
     const options = { deadlineMs: this.#random.pick([200, DEADLINE_MS]) }
     const [choice, value] = [this.#random.next(), `${this.#next++}`]
     let keys: readonly string[] = [this.#random.pick(PLAIN)]
@@ -117,7 +123,7 @@ export class MirrorWorkload {
     if (observed !== undefined) this.#check(observed)
   }
 
-  async #openOrSync(client: Client, deadlineMs: number): Promise<void> {
+  async #openOrSync(client: Store, deadlineMs: number): Promise<void> {
     const startMs = this.#world.nowMs
     let observed = this.#observed.get(client)
     if (observed === undefined) observed = await this.#open(client)
@@ -127,10 +133,10 @@ export class MirrorWorkload {
     this.#world.coverage.hit('mirror synced')
   }
 
-  async #open(client: Client): Promise<Observed> {
+  async #open(client: Store): Promise<Observed> {
     const maxStaleMs = this.#random.pick([MAX_STALE_MS, Infinity])
     const mirror = await client.mirror({ prefix: ROOT }, { maxStaleMs, deadlineMs: MAX_STALE_MS })
-    const observed: Observed = { client, mirror, maxStaleMs, told: new Map(), shownAtMs: new Map(), revision: 0 }
+    const observed: Observed = { client, mirror, maxStaleMs, told: new Map(), revision: 0 }
     try {
       for (const entry of mirror.entries()) observed.told.set(entry.keyText(), entry.modRevision)
     } catch (error) {
@@ -171,8 +177,7 @@ export class MirrorWorkload {
     return true
   }
 
-  #checkEntries({ client, mirror, shownAtMs }: Observed): void {
-    const { nowMs } = this.#world
+  #checkEntries({ client, mirror }: Observed): void {
     const group = GROUP.map((key) => mirror.get(key)?.modRevision ?? 0)
     if (new Set(group).size > 1) this.#violate('mirror-atomic', `a mirror shows the keys of one transaction at ${group.join(', ')}`)
     const state = [...group, ...PLAIN.map((key) => mirror.get(key)?.modRevision ?? 0)].join()
@@ -181,21 +186,9 @@ export class MirrorWorkload {
     this.#states.set(mirror.revision, state)
     for (const entry of mirror.entries()) {
       if (entry.lease === 0n) continue
-      if (!shownAtMs.has(entry.lease)) shownAtMs.set(entry.lease, nowMs)
-      const shownMs = nowMs - Math.max(shownAtMs.get(entry.lease) ?? nowMs, this.#lookedUpAtMs.get(client)?.get(entry.lease) ?? 0)
-      if (shownMs > MAX_SHOWN_MS)
-        this.#violate('mirror-expiry', `${entry.keyText()} is shown ${shownMs} ms after its TTL was last confirmed`)
+      const lateMs = this.#expiryLimits.get(client)?.shown(entry.lease) ?? 0
+      if (lateMs > 0) this.#violate('mirror-expiry', `${entry.keyText()} is shown ${lateMs} ms after its confirmed TTL ended`)
     }
-  }
-
-  /**
-   * Records when the client looks up each lease. The `mirror-expiry` check counts a TTL from the last lookup, because cluster time can
-   * stand still and keep a lease alive for longer.
-   */
-  #recordLookups(client: Client): void {
-    const [leaseInfo, times] = [client.leaseInfo.bind(client), new Map<bigint, number>()]
-    this.#lookedUpAtMs.set(client, times)
-    client.leaseInfo = (id, options) => leaseInfo(id, options).finally(() => times.set(id, this.#world.nowMs))
   }
 
   #require({ mirror }: Observed, invariant: string, isRequired: (write: Acknowledged) => boolean): void {

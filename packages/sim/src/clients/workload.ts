@@ -1,4 +1,5 @@
 import { Client } from '@balsa/client'
+import type { ClientOptions } from '@balsa/client/internal'
 import { BalsaError, type Clock, crc32, type SeededRandom } from '@balsa/raft'
 import type { KeyValue } from '@balsa/kv'
 import type { RegisterInput, RegisterOutput } from '../checker/register.js'
@@ -111,12 +112,16 @@ export class Workload {
 
   /** Opens a client with a random subset of the endpoints. The audit uses all of them, because a whole subset may have been removed. */
   openClient(number: number, endpoints = 3, user = this.#routes.user): Client {
+    return Client.open(this.clientOptions(number, endpoints, user))
+  }
+
+  clientOptions(number: number, endpoints: number, user = this.#routes.user): ClientOptions {
     const { scheduler, members } = this.#world
     const random = this.#random.fork()
     const owner = new ClientProcess()
     const clock: Clock = new MemberClock(scheduler, owner, { offsetMs: random.int(1_000_000), rate: 1, turnMs: 0 })
     const { attemptTimeoutMs, sessionTtlMs, deadlineMaxMs } = this.#plan
-    return Client.open({
+    return {
       endpoints: random.shuffle(members.map(({ id }) => `m${id}:client`)).slice(0, endpoints),
       dialer: this.#routes.streams.dialer(number, owner),
       login: user === null ? null : { user, password: user },
@@ -127,7 +132,7 @@ export class Workload {
       sessionTtlMs,
       deadlineMs: deadlineMaxMs,
       connectTimeoutMs: 2 * attemptTimeoutMs,
-    })
+    }
   }
 
   start(): void {

@@ -259,7 +259,7 @@ class SwarmRun {
       activities.push(new StoreWorkload(world, world.random.fork(), clients, plan.maxDrift, plan.storeThinkMs))
       if (plan.profile === 'store' || plan.seed % 2 === 0) activities.push(new EtcdWatcher(world, members))
       if (plan.profile === 'store' || plan.seed % 2 === 1) {
-        const mirroring = [171, 172].map((number) => workload.openClient(number, Infinity))
+        const mirroring = [171, 172].map((number) => workload.clientOptions(number, Infinity))
         activities.push(new MirrorWorkload(world, mirroring, plan.storeThinkMs))
       }
     }
