@@ -59,7 +59,7 @@ export type Input =
       readonly data: Uint8Array
       readonly done: boolean
     }
-  /** The latest snapshot only refers to a durable state machine. `meta` describes the copy of that state to send to this peer. */
+  /** `meta` is to be sent to this peer in place of the latest snapshot, which only refers to a durable state, or whose file was lost. */
   | { readonly type: 'snapshotOffered'; readonly peer: MemberId; readonly meta: SnapshotMeta }
   /** The snapshot for this peer could not be read, so the transfer must restart. */
   | { readonly type: 'snapshotReadFailed'; readonly peer: MemberId }

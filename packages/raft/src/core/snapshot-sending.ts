@@ -86,7 +86,7 @@ function sendChunk(state: CoreState, progress: Progress, sending: SnapshotSendin
   state.send({ type: 'installSnapshot', from: state.id, to: progress.id, term: state.term, snapshot, offset, data, done })
 }
 
-/** Switches from a snapshot that only refers to the durable state to a copy of that state, at the same or a later index. */
+/** Switches to a copy of the durable state, or to the file that has replaced a lost one, at the same or a later index. */
 export function handleSnapshotOffered(state: CoreState, progress: Progress, meta: SnapshotMeta): void {
   if (progress.sending === null || meta.index < progress.sending.meta.index || isStateless(progress.sending.meta)) return
   progress.becomeSnapshot(meta, state.nowMs)

@@ -134,7 +134,7 @@ export class SnapshotTaker<Result> {
     return this.#machine.durable ?? null
   }
 
-  /** Returns null if `meta` can be sent as it is. Otherwise resolves to a snapshot with the whole state, or rejects like `take`. */
+  /** Resolves to a whole snapshot to send in place of `meta`, or rejects like `take`. Returns null if there is none to prefer. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
     if (this.#durable === null) return this.#replacementOf(meta)
     if (this.#isWhole(meta)) return null

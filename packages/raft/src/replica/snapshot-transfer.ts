@@ -20,7 +20,7 @@ export interface TransferHooks {
 }
 
 export interface SendingHooks extends TransferHooks {
-  /** Returns null if `meta` can be sent as it is. Otherwise returns a promise of a snapshot with the whole state. */
+  /** Resolves to a whole snapshot to send in place of `meta`. Returns null if there is none to prefer. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null
 }
 

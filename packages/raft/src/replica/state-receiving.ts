@@ -88,7 +88,7 @@ export class StateReceiving {
     if (durable === null || !(await state.finish())) return this.#restart()
     await this.#snapshots.adopt(meta, durable.reference(meta.index))
     this.#receiving = null
-    // A new leader may have supplied the entries meanwhile. `applied` may then not be called again before the next transfer.
+    // A new leader may have supplied the entries meanwhile. `applied` might not be called again before the next transfer.
     if (meta.index > this.#appliedIndex) this.#complete = meta
     return 'complete'
   }
