@@ -16,7 +16,12 @@ export const clientConnect =
     const stream: Duplex = new Duplex({
       allowHalfOpen: false,
       read: () => whenDialed((socket) => socket.resume()),
-      write: (chunk: Uint8Array, _encoding, done) => whenDialed((socket) => socket.write(chunk, () => done())),
+      write: (chunk: Uint8Array, _encoding, done) => {
+        // Node's HTTP client ends a request with an empty write. If the member has already responded and closed the connection, even
+        // that write fails with EPIPE, which would destroy the socket before the response is read.
+        if (chunk.length === 0) done()
+        else whenDialed((socket) => socket.write(chunk, () => done()))
+      },
       final: (done) => whenDialed((socket) => socket.end(() => done())),
       destroy: (error, done) => {
         closed.abort()
