@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { contend, deleteClaims, newDirectory, skip, untilClaimed } from '../process/lock-holder.mjs'
-import { releasedBuild, UPGRADED_RELEASES } from './released-build.mjs'
+import { isBefore, releasedBuild, UPGRADED_RELEASES } from './released-build.mjs'
 
 for (const release of UPGRADED_RELEASES) {
   const checkout = releasedBuild(release).root
@@ -13,7 +13,7 @@ for (const release of UPGRADED_RELEASES) {
       const old = await contend(context, directory, { imitate, checkout })
       assert.equal(old.outcome, 'held')
       old.child.kill('SIGSTOP')
-      const owner = release < '0.5.0' ? 'a process .* or of a release before 0.5.0' : `process ${old.child.pid}`
+      const owner = isBefore(release, '0.5.0') ? 'a process .* or of a release before 0.5.0' : `process ${old.child.pid}`
       assert.match((await contend(context, directory, { imitate })).outcome, new RegExp(`^LOCKED .* by ${owner} `))
       await old.kill()
 
@@ -27,7 +27,7 @@ for (const release of UPGRADED_RELEASES) {
       await current.kill()
 
       // On macOS, releases before 0.4.0 take the file of a killed owner for a live one (docs/upgrading.md).
-      if (system === 'macOS' && release < '0.4.0') deleteClaims(directory)
+      if (system === 'macOS' && isBefore(release, '0.4.0')) deleteClaims(directory)
       assert.equal((await contend(context, directory, { imitate, checkout })).outcome, 'held')
     })
   }

@@ -16,11 +16,14 @@ const RELEASED = {
   '0.6.0': { commit: 'fef924c7', clusterVersion: 6 },
   '0.7.0': { commit: '39453354', clusterVersion: 7 },
   '0.8.0': { commit: '6211d284', clusterVersion: 7 },
+  '0.9.0': { commit: '42f11ecb', clusterVersion: 7 },
 }
 /** @typedef {keyof typeof RELEASED} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
 /** Returns `first` and all later releases. */
 export const releasesSince = (/** @type {Release} */ first) => RELEASES.slice(RELEASES.indexOf(first))
+/** Compares by the order of release. As text, '0.10.0' would sort before '0.9.0'. */
+export const isBefore = (/** @type {Release} */ release, /** @type {Release} */ other) => !releasesSince(other).includes(release)
 /** The releases for the long tests of running clusters. `BALSA_RELEASES=newest` leaves the older ones to the soak. */
 export const UPGRADED_RELEASES = process.env['BALSA_RELEASES'] === 'newest' ? RELEASES.slice(-1) : RELEASES
 export const commitOf = (/** @type {Release} */ release) => RELEASED[release].commit
