@@ -4,7 +4,7 @@
  * A segment is dead if it was closed to appends before a durable checkpoint froze the tables, and that checkpoint refers to none of its
  * bytes. A dead segment is deleted when no older reader pins it. A logical clock orders these events.
  */
-import { invariant } from '@balsa/raft/internal'
+import { everyOf, invariant } from '@balsa/raft/internal'
 import { asDamage, type Context, corrupt, hasCode, stopped } from '../context.js'
 import { encodeManifest, type Manifest } from './manifest.js'
 import type { Pointer } from './pointer.js'
@@ -13,7 +13,7 @@ import { SpareWriter } from './spare-file.js'
 
 /** Selects the file for an append. Data with different lifetimes goes to different files, so that whole files become garbage together. */
 export type Stream = 'nodes' | 'values' | 'moved'
-const STREAMS: readonly Stream[] = ['nodes', 'values', 'moved']
+const STREAMS = everyOf<Stream>()(['nodes', 'values', 'moved'])
 
 interface Pin {
   readonly time: number

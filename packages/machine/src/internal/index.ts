@@ -41,7 +41,7 @@ export { RESERVATIONS } from '../machine/reservations.js'
 export type { RetentionSetting } from '../machine/retention.js'
 export { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '../machine/snapshot-head.js'
 export { StateExport } from '../machine/state-export.js'
-export { addsData } from '../model/adds-data.js'
+export { addsData } from '../model/command-traits.js'
 export { type AlarmKind, type RaisedAlarm, saysFull } from '../model/alarms.js'
 export {
   type Access,

@@ -3,6 +3,7 @@ import { hasRule } from '@balsa/raft/internal'
 import type { Authorizer } from '../auth/authorizer.js'
 import { featureUnavailable } from '../model/cluster-version.js'
 import { type Command, payloadBytes, refusalOf, requiredVersion } from '../model/command.js'
+import { COMMAND_TRAITS } from '../model/command-traits.js'
 import type { MvccStore } from '../mvcc/mvcc-store.js'
 import { MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from '../model/limits.js'
 import { operationsIn } from '../model/txn.js'
@@ -10,8 +11,7 @@ import { operationsIn } from '../model/txn.js'
 /** Returns why a client's command must not enter the log, or null. */
 export function admissionRefusal(command: Command, store: MvccStore, authorizer: Authorizer): BalsaError | null {
   const { type } = command
-  if (type === 'epoch' || type === 'clock' || type === 'space' || type === 'advance')
-    return new BalsaError('INVALID', `the ${type} command is internal: only the leader can propose it`)
+  if (COMMAND_TRAITS[type].isInternal) return new BalsaError('INVALID', `the ${type} command is internal: only the leader can propose it`)
   const { version } = store.counters.cluster
   const required = requiredVersion(command)
   if (required > version) return featureUnavailable(type, required, version)

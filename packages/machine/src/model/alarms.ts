@@ -1,5 +1,5 @@
 /** Alarms are replicated state. An alarm that an operator raises lasts until it is cleared. */
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, everyOf } from '@balsa/raft/internal'
 import { readLease, unknownValue, writeLease } from './txn-codec.js'
 
 /**
@@ -19,7 +19,7 @@ export interface RaisedAlarm {
 /** Alarms beyond this number are ignored. No cluster has this many members. */
 const MAX_ALARMS = 100
 /** The encoded number is the position + 1, so only append to this list. */
-const KINDS: readonly AlarmKind[] = ['noSpace', 'corrupt', 'full']
+const KINDS = everyOf<AlarmKind>()(['noSpace', 'corrupt', 'full'])
 
 const isSame = (a: RaisedAlarm, b: RaisedAlarm): boolean => a.kind === b.kind && a.member === b.member
 

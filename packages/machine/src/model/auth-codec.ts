@@ -6,13 +6,13 @@
  *     role    string name | varint permissions | per permission: u8 access | bytes key | bytes range end
  */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, everyOf } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { KeyRange } from './key-range.js'
 import { ACCESSES, type AuthChange, type AuthState, NO_AUTH, type Permission, type Role, type User } from './auth-state.js'
 
 /** The encoded number is the position + 1, so only append to this list. */
-const CHANGES = [
+const CHANGES = everyOf<AuthChange['type']>()([
   'addUser',
   'setPassword',
   'deleteUser',
@@ -25,7 +25,7 @@ const CHANGES = [
   'enable',
   'disable',
   'raiseRevision',
-] as const satisfies readonly AuthChange['type'][]
+])
 
 export function writeAuthChange(writer: ByteWriter, change: AuthChange): void {
   writer.u8(CHANGES.indexOf(change.type) + 1)

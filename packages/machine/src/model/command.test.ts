@@ -1,99 +1,105 @@
 import { BalsaError } from '@balsa/raft'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type Command, decodeCommand, encodeCommand, refusalOf } from './command.js'
+import { type Command, decodeCommand, encodeCommand, refusalOf, type WriteStamp } from './command.js'
+import { ACCESSES, type AuthChange } from './auth-state.js'
+import { COMMAND_TRAITS } from './command-traits.js'
 import { MAX_CLIENT_FRAME_BYTES } from '../protocol/requests.js'
-import { MAX_COMMAND_BYTES, MAX_KEY_BYTES, MAX_REQUEST_BYTES } from './limits.js'
+import { MAX_COMMAND_BYTES, MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_SERIES_PUTS } from './limits.js'
 
 const natural = fc.oneof(fc.nat(200), fc.maxSafeNat())
 const positive = natural.map((n) => Math.max(1, n))
 const bytes = fc.uint8Array({ maxLength: 60 })
-const stamp = fc.option(
-  fc.tuple(positive, positive, positive).map(([session, a, b]) => ({ session, sequence: Math.max(a, b), firstUnanswered: Math.min(a, b) })),
-)
-const expected = fc.oneof(
-  fc.record({ modRevision: natural, value: fc.option(bytes) }),
-  fc.record({ modRevision: fc.constant(null), value: bytes }),
-)
-const dependentStamp = fc.tuple(stamp, fc.subarray(['dependsOn', 'follows'], { minLength: 1 }), natural).map(
-  ([one, fields, number]) =>
-    one && {
-      ...one,
-      isOrdered: true,
-      ...Object.fromEntries(fields.map((name, at) => [name, Math.floor(number / (at + 1)) % one.sequence])),
-    },
+const lease = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)
+const plainStamp = fc
+  .tuple(positive, positive, positive)
+  .map(([session, a, b]) => ({ session, sequence: Math.max(a, b), firstUnanswered: Math.min(a, b) }))
+const orderedStamp = plainStamp.map((one) => ({ ...one, isOrdered: true }))
+const dependentStamp = (...fields: ('dependsOn' | 'follows')[]) =>
+  fc.tuple(orderedStamp, natural).map(([one, number]) => ({
+    ...one,
+    ...Object.fromEntries(fields.map((name, at) => [name, Math.floor(number / (at + 1)) % one.sequence])),
+  }))
+const STAMPS: fc.Arbitrary<WriteStamp | null>[] = [
+  fc.constant(null),
+  plainStamp,
+  orderedStamp,
+  dependentStamp('dependsOn'),
+  dependentStamp('follows'),
+  dependentStamp('dependsOn', 'follows'),
+]
+
+const [key, value, ttlMs, user, role] = [bytes, bytes, natural, fc.string(), fc.string()]
+
+/** Generators for the fields of each member of a union, apart from its type and stamp. A new member does not compile without its row. */
+type FieldsOf<Union extends { type: string }> = {
+  [Member in Union as Member['type']]: fc.Arbitrary<Omit<Member, 'type' | 'stamp'>>
+}
+
+const AUTH_FIELDS: FieldsOf<AuthChange> = {
+  addUser: fc.record({ user, passwordHash: bytes }),
+  setPassword: fc.record({ user, passwordHash: bytes }),
+  deleteUser: fc.record({ user }),
+  grantRole: fc.record({ user, role }),
+  revokeRole: fc.record({ user, role }),
+  addRole: fc.record({ role }),
+  deleteRole: fc.record({ role }),
+  grant: fc.record({ role, permission: fc.record({ access: fc.constantFrom(...ACCESSES), key, rangeEnd: bytes }) }),
+  revoke: fc.record({ role, range: fc.record({ key, rangeEnd: bytes }) }),
+  enable: fc.record({ secret: bytes }),
+  disable: fc.constant({}),
+  raiseRevision: fc.record({ revision: natural }),
+}
+const authChanges = Object.entries(AUTH_FIELDS).map(([type, fields]) => fields.map((one) => ({ type, ...one }) as AuthChange))
+
+const txnPut = fc.record(
+  { type: fc.constant('put'), key, value, lease: fc.constant(0n), previous: fc.boolean(), ttlMs: positive },
+  { requiredKeys: ['type', 'key', 'value', 'lease', 'previous'] },
 )
 
-const plain: fc.Arbitrary<Command> = fc.oneof(
-  fc.record({ type: fc.constant('openSession' as const), ttlMs: natural, clientNonce: fc.uint8Array({ minLength: 16, maxLength: 16 }) }),
-  fc.record({ type: fc.constantFrom('closeSession' as const, 'keepAlive' as const), session: positive }),
-  fc.record({ type: fc.constantFrom('put' as const, 'append' as const), stamp, key: bytes, value: bytes }),
-  fc.record({ type: fc.constant('delete' as const), stamp, key: bytes }),
-  fc.record({ type: fc.constant('compareAndPut' as const), stamp, key: bytes, expected, value: bytes }),
-  fc.record({ type: fc.constant('compact' as const), stamp, revision: natural }),
-  fc.record({ type: fc.constant('leaseGrant' as const), stamp, lease: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), ttlMs: natural }),
-  fc.record({
-    type: fc.constantFrom('leaseRevoke' as const, 'leaseKeepAlive' as const),
-    stamp,
-    lease: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n),
+const FIELDS: FieldsOf<Command> = {
+  openSession: fc.record({ ttlMs, clientNonce: fc.uint8Array({ minLength: 16, maxLength: 16 }) }),
+  closeSession: fc.record({ session: positive }),
+  keepAlive: fc.record({ session: positive }),
+  put: fc.record({ key, value, ttlMs }, { requiredKeys: ['key', 'value'] }),
+  append: fc.record({ key, value }),
+  delete: fc.record({ key }),
+  compareAndPut: fc.record({
+    key,
+    value,
+    expected: fc.oneof(fc.record({ modRevision: natural, value: fc.option(value) }), fc.record({ modRevision: fc.constant(null), value })),
   }),
-  fc.record({
-    type: fc.constant('increment' as const),
-    stamp: fc.tuple(stamp, fc.boolean()).map(([plain, isOrdered]) => (plain !== null && isOrdered ? { ...plain, isOrdered } : plain)),
-    key: bytes,
-    by: fc.maxSafeInteger(),
-    ttlMs: natural,
-    isWindow: fc.constant(true),
+  txn: fc.array(txnPut, { maxLength: 2 }).map((success) => ({ txn: { compares: [], success, failure: [] } })),
+  compact: fc.record({ revision: natural }),
+  leaseGrant: fc.record({ lease, ttlMs }),
+  leaseRevoke: fc.record({ lease }),
+  leaseKeepAlive: fc.record({ lease }),
+  increment: fc.record({ key, by: fc.maxSafeInteger(), ttlMs, isWindow: fc.constant(true) }, { requiredKeys: ['key', 'by', 'ttlMs'] }),
+  bumpRevision: fc.record({ by: natural, atLeast: natural, markCompacted: fc.boolean() }),
+  acquire: fc.record({ key, value, ttlMs, lease }),
+  putSeries: fc.record({
+    stamp: orderedStamp.filter(({ sequence }) => sequence < 2 ** 52),
+    puts: fc.array(fc.record({ key, value, ttlMs }), { minLength: 1, maxLength: MAX_SERIES_PUTS }),
   }),
-  fc.record({ type: fc.constant('txn' as const), stamp: dependentStamp, txn: fc.constant({ compares: [], success: [], failure: [] }) }),
-  fc.record({ type: fc.constant('put' as const), stamp: dependentStamp, key: bytes, value: bytes, ttlMs: natural }),
-  fc.record({ type: fc.constant('delete' as const), stamp: dependentStamp, key: bytes }),
-  fc.record({
-    type: fc.constant('increment' as const),
-    stamp: dependentStamp,
-    key: bytes,
-    by: fc.maxSafeInteger(),
-    ttlMs: natural,
-    isWindow: fc.constant(true),
-  }),
-  fc.record({
-    type: fc.constant('putSeries' as const),
-    stamp: fc.constant({ session: 7, sequence: 3, firstUnanswered: 2, isOrdered: true }),
-    puts: fc.array(fc.record({ key: bytes, value: bytes, ttlMs: natural }), { minLength: 1, maxLength: 32 }),
-  }),
-  fc.constant({ type: 'advance' as const }),
-  fc.record({
-    type: fc.constant('auth' as const),
-    change: fc.oneof(
-      fc.record({ type: fc.constantFrom('addUser' as const, 'setPassword' as const), user: fc.string(), passwordHash: bytes }),
-      fc.record({ type: fc.constant('deleteUser' as const), user: fc.string() }),
-      fc.record({ type: fc.constant('raiseRevision' as const), revision: natural }),
-      fc.record({ type: fc.constantFrom('grantRole' as const, 'revokeRole' as const), user: fc.string(), role: fc.string() }),
-      fc.record({ type: fc.constantFrom('addRole' as const, 'deleteRole' as const), role: fc.string() }),
-      fc.record({
-        type: fc.constant('grant' as const),
-        role: fc.string(),
-        permission: fc.record({
-          access: fc.constantFrom('read' as const, 'write' as const, 'readWrite' as const),
-          key: bytes,
-          rangeEnd: bytes,
-        }),
-      }),
-      fc.record({ type: fc.constant('revoke' as const), role: fc.string(), range: fc.record({ key: bytes, rangeEnd: bytes }) }),
-      fc.record({ type: fc.constant('enable' as const), secret: bytes }),
-      fc.constant({ type: 'disable' as const }),
-    ),
-  }),
-  fc.record({
-    type: fc.constant('alarm' as const),
-    raise: fc.boolean(),
-    alarm: fc.record({ kind: fc.constantFrom('noSpace' as const, 'corrupt' as const), member: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n) }),
-  }),
-)
+  advance: fc.constant({}),
+  space: fc.record({ full: fc.boolean() }),
+  alarm: fc.record({ raise: fc.boolean(), alarm: fc.record({ kind: fc.constantFrom('noSpace', 'corrupt', 'full'), member: lease }) }),
+  auth: fc.record({ change: fc.oneof(...authChanges) }),
+  epoch: fc.record({ clusterVersion: natural, id: natural, maxHistoryBytes: natural, restarted: fc.boolean() }),
+  clock: fc.record({ term: natural, wallMs: natural }),
+}
 
-const command: fc.Arbitrary<Command> = fc
-  .tuple(plain, fc.option(fc.string({ maxLength: 8 })))
-  .map(([asked, user]) => (user === null ? asked : { ...asked, user }))
+const TYPES = Object.keys(FIELDS) as Command['type'][]
+
+/** One generator for each kind of stamp that the command can carry, with and without a user. */
+function commandsOf(type: Command['type']): fc.Arbitrary<Command>[] {
+  const stamps = COMMAND_TRAITS[type].isWrite ? STAMPS.map((stamp) => fc.record({ stamp })) : [fc.constant({})]
+  const users = fc.record({ user }, { requiredKeys: [] })
+  return stamps.map((stamp) => fc.tuple<object[]>(stamp, FIELDS[type], users).map((parts) => Object.assign({ type }, ...parts) as Command))
+}
+
+/** Without the operations of transactions, whose unused flag bits every release ignores. */
+const command = fc.oneof(...TYPES.flatMap(commandsOf)).filter((one) => one.type !== 'txn' || one.txn.success.length === 0)
 
 describe('command codec', () => {
   it('returns buffers that later calls do not overwrite', () => {
@@ -103,13 +109,9 @@ describe('command codec', () => {
     all.forEach((encoded, at) => expect(decodeCommand(encoded)).toEqual({ type: 'put', stamp: null, key, value: values[at] }))
   })
 
-  it('round-trips every command', () => {
-    fc.assert(
-      fc.property(command, (given) => {
-        expect(decodeCommand(encodeCommand(given))).toEqual(given)
-      }),
-      { numRuns: 2000 },
-    )
+  it.each(TYPES)('round-trips %s with every kind of stamp', (type) => {
+    for (const commands of commandsOf(type))
+      fc.assert(fc.property(commands, (given) => void expect(decodeCommand(encodeCommand(given))).toEqual(given)))
   })
 
   it('rejects mutated or truncated bytes with a BalsaError, unless they encode a command exactly', () => {

@@ -28,13 +28,15 @@
  *     as            string user | u8 kind | body: wraps any command with its user ('' for the members themselves)
  *     stamp         varint session (0 = none) | with a session: varint sequence | varint firstUnanswered
  *
- * A write of an earlier format that has an ordered stamp has format 12, and the same kind and body as without one.
+ * A write of an earlier format that has an ordered stamp has format 12, and the same kind and body as without one. A write of a later
+ * format must say itself whether it is ordered, as windowIncrement does.
  * A command is always written in the oldest format that can express it, so that new clients work with old members. A member that meets an
  * unknown format or kind must stop: skipping the command would be a silent divergence.
  */
 import { type AppliedCommand, BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter, messageOf, RULE_VERSIONS } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, messageOf, RULE_VERSIONS, unreachable } from '@balsa/raft/internal'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
+import { COMMAND_TRAITS } from './command-traits.js'
 import type { Command, Expected, KeyWriteCommand, PutSeriesCommand, WriteCommand, WriteStamp } from './command-types.js'
 import { CLIENT_NONCE_BYTES, MAX_SERIES_PUTS } from './limits.js'
 import { readAlarm, writeAlarm } from './alarms.js'
@@ -79,37 +81,23 @@ const Kind = {
   putSeries: 26,
 } as const
 
-const NO_WRITES: ReadonlySet<Command['type']> = new Set([
-  'openSession',
-  'closeSession',
-  'keepAlive',
-  'advance',
-  'space',
-  'alarm',
-  'auth',
-  'epoch',
-  'clock',
-])
-
 /** Whether the command is a single write. */
-export const isWrite = (command: Command): command is WriteCommand => command.type !== 'putSeries' && !NO_WRITES.has(command.type)
+export const isWrite = (command: Command): command is WriteCommand => COMMAND_TRAITS[command.type].isWrite
 
 /** Returns the puts of a series, as the commands that they would be alone. */
 export const putsOf = ({ stamp, puts }: PutSeriesCommand): WriteCommand[] =>
   puts.map(({ key, value, ttlMs }, at) => ({ type: 'put', stamp: { ...stamp, sequence: stamp.sequence + at }, key, value, ttlMs }))
 
 /** The lowest cluster version whose members can apply the command. */
-export function requiredVersion(command: Command): number {
-  const { type } = command
-  if (type === 'putSeries') return RULE_VERSIONS.putSeries
+export const requiredVersion = (command: Command): number => Math.max(COMMAND_TRAITS[command.type].version, versionOfOptions(command))
+
+/** The highest cluster version that the command's stamp or an optional field needs. */
+function versionOfOptions(command: Command): number {
   if (isDependent(command)) return RULE_VERSIONS.dependentWrites
   if (isWindowIncrement(command)) return RULE_VERSIONS.windowCounters
   if ('stamp' in command && command.stamp?.isOrdered === true) return RULE_VERSIONS.orderedWrites
-  if (type === 'clock' || isExpiringPut(command) || (type === 'txn' && hasTtl(command.txn))) return RULE_VERSIONS.keyExpiry
-  if (type === 'auth' && command.change.type === 'raiseRevision') return RULE_VERSIONS.raisedAuthRevision
-  if (type === 'acquire') return RULE_VERSIONS.lockCommand
-  if (type === 'epoch') return RULE_VERSIONS.epochs
-  return type === 'increment' || type === 'bumpRevision' ? RULE_VERSIONS.counterCommands : 1
+  if (command.type === 'auth' && command.change.type === 'raiseRevision') return RULE_VERSIONS.raisedAuthRevision
+  return isExpiringPut(command) || (command.type === 'txn' && hasTtl(command.txn)) ? RULE_VERSIONS.keyExpiry : 1
 }
 
 const isExpiringPut = (command: Command): boolean => command.type === 'put' && command.ttlMs !== undefined
@@ -232,33 +220,49 @@ function encodeSeries(command: PutSeriesCommand): void {
 
 function encodeWrite(command: WriteCommand): void {
   encodeStamp(command)
-  if (command.type === 'txn') return writeTxn(writer, command.txn)
-  if (command.type === 'compact') return writer.varint(command.revision)
-  if (command.type === 'bumpRevision') {
-    writer.varint(command.by)
-    writer.varint(command.atLeast)
-    return writer.boolean(command.markCompacted)
+  if ('key' in command) writer.bytes(command.key)
+  switch (command.type) {
+    case 'put':
+      writer.bytes(command.value)
+      if (command.ttlMs !== undefined) writer.varint(command.ttlMs)
+      return
+    case 'append':
+      return writer.bytes(command.value)
+    case 'delete':
+      return
+    case 'compareAndPut':
+      encodeExpected(command.expected)
+      return writer.bytes(command.value)
+    case 'increment':
+      writeSigned(writer, command.by)
+      return writer.varint(command.ttlMs)
+    case 'acquire':
+      writer.bytes(command.value)
+      writer.varint(command.ttlMs)
+      return writeLease(writer, command.lease)
+    case 'txn':
+      return writeTxn(writer, command.txn)
+    case 'compact':
+      return writer.varint(command.revision)
+    case 'bumpRevision':
+      writer.varint(command.by)
+      writer.varint(command.atLeast)
+      return writer.boolean(command.markCompacted)
+    case 'leaseGrant':
+      writeLease(writer, command.lease)
+      return writer.varint(command.ttlMs)
+    case 'leaseRevoke':
+    case 'leaseKeepAlive':
+      return writeLease(writer, command.lease)
+    default:
+      unreachable(command)
   }
-  if (!('key' in command)) {
-    writeLease(writer, command.lease)
-    if (command.type === 'leaseGrant') writer.varint(command.ttlMs)
-    return
-  }
-  writer.bytes(command.key)
-  if (command.type === 'delete') return
-  if (command.type === 'increment') {
-    writeSigned(writer, command.by)
-    return writer.varint(command.ttlMs)
-  }
-  if (command.type === 'compareAndPut') {
-    const { modRevision, value } = command.expected
-    writer.u8((modRevision === null ? 0 : FLAG_REVISION) | (value === null ? 0 : FLAG_VALUE))
-    if (modRevision !== null) writer.varint(modRevision)
-    if (value !== null) writer.bytes(value)
-  }
-  writer.bytes(command.value)
-  if ((command.type === 'put' || command.type === 'acquire') && command.ttlMs !== undefined) writer.varint(command.ttlMs)
-  if (command.type === 'acquire') writeLease(writer, command.lease)
+}
+
+function encodeExpected({ modRevision, value }: Expected): void {
+  writer.u8((modRevision === null ? 0 : FLAG_REVISION) | (value === null ? 0 : FLAG_VALUE))
+  if (modRevision !== null) writer.varint(modRevision)
+  if (value !== null) writer.bytes(value)
 }
 
 /**

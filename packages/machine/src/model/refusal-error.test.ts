@@ -6,6 +6,6 @@ it('refusalError gives a known code a message and a hint, and otherwise names th
   expect(refusalError('NO_SPACE').hint).toContain('compact')
   expect(refusalError('PERMISSION_DENIED').hint).toContain('balsactl role grant and balsactl user grant-role')
   expect(refusalError('COMPACTED', 'n1: gone')).toMatchObject({ message: 'n1: gone', hint: expect.stringContaining('later revision') })
-  const other = refusalError('SESSION_LIMIT')
-  expect([other.message, other.hint]).toEqual(['the state machine refused the command: SESSION_LIMIT', undefined])
+  const other = refusalError('OVERLOADED')
+  expect([other.message, other.hint]).toEqual(['the state machine refused the command: OVERLOADED', undefined])
 })

@@ -1,7 +1,15 @@
 import { BalsaError, type ErrorCode } from '@balsa/raft'
+import type { RefusalCode } from './result.js'
+
+type Text = readonly [message: string, hint: string | undefined]
 
 /** The message and hint for each refusal of the state machine. */
-const TEXTS: Partial<Record<ErrorCode, readonly [message: string, hint: string | undefined]>> = {
+const TEXTS: Record<RefusalCode, Text> & Partial<Record<ErrorCode, Text>> = {
+  INVALID: ['the state machine refused the command as invalid', undefined],
+  SESSION_EXPIRED: ['the session has expired or was closed', undefined],
+  SESSION_LIMIT: ['the store holds too many results that clients have not acknowledged', undefined],
+  STALE_REQUEST: ['the client has already acknowledged the result of this write', undefined],
+  FEATURE_UNAVAILABLE: ['the command needs a higher cluster version', undefined],
   COMPARE_FAILED: ['the condition of the write was not met', 'Read the key again, then retry.'],
   FENCED: [
     'write rejected: the lock of its fence is no longer held',

@@ -1,6 +1,6 @@
 /** The results of commands, and their encoding on the wire and in snapshots. */
 import type { ErrorCode } from '@balsa/raft'
-import { type ByteReader, ByteWriter, unreachable } from '@balsa/raft/internal'
+import { type ByteReader, ByteWriter, type CodeIn, unreachable } from '@balsa/raft/internal'
 import { ENTRY_HEAP_BYTES, MAX_KEPT_ANSWER_BYTES, MAX_SERIES_PUTS } from './limits.js'
 import type { OperationOutcome } from './txn.js'
 import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from './txn-codec.js'
@@ -177,7 +177,8 @@ export function writeResult(writer: ByteWriter, result: CommandResult): void {
 
 export const readResult = (reader: ByteReader): CommandResult => readResultOf(reader, reader.u8('result kind'))
 
-function readResultOf(reader: ByteReader, kind: number): CommandResult {
+function readResultOf(reader: ByteReader, code: number): CommandResult {
+  const kind = code as CodeIn<typeof Kind>
   switch (kind) {
     case Kind.sessionOpened:
       return { type: 'sessionOpened', session: reader.varint('session'), ttlMs: reader.varint('ttlMs') }
@@ -226,7 +227,7 @@ function readResultOf(reader: ByteReader, kind: number): CommandResult {
     case Kind.advanced:
       return { type: 'advanced' }
     default:
-      return reader.fail('result kind', `${kind} is unknown`)
+      return reader.fail('result kind', `${kind satisfies never} is unknown`)
   }
 }
 

@@ -14,7 +14,7 @@
  *     signed       u8 negative | varint magnitude
  */
 import { BalsaError } from '@balsa/raft'
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/raft/internal'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { LARGE_TXN_OPERATIONS, MAX_TXN_DEPTH } from './limits.js'
 import { type Compare, COMPARE_RESULTS, type OperationOutcome, type Txn, type TxnOperation, type TxnOutcome } from './txn.js'
@@ -22,7 +22,7 @@ import { type RangeRequest, type RangeResult, SORT_TARGETS } from './key-range.j
 import type { KeyEntry, KeyRecord } from './key-record.js'
 
 const Operation = { range: 1, put: 2, append: 3, delete: 4, txn: 5, expiring: 6 } as const
-const TARGETS = ['version', 'createRevision', 'modRevision', 'lease', 'value'] as const
+const TARGETS = everyOf<Compare['target']>()(['version', 'createRevision', 'modRevision', 'lease', 'value'])
 const TWO_32 = 0x1_0000_0000n
 
 const PutFlag = { value: 1, lease: 2, previous: 4 } as const
@@ -141,7 +141,7 @@ function writeOperation(writer: ByteWriter, operation: TxnOperation): void {
 }
 
 function readOperation(reader: ByteReader, depth: number): TxnOperation {
-  const kind = reader.u8('operation')
+  const kind = reader.u8('operation') as CodeIn<typeof Operation>
   switch (kind) {
     case Operation.range:
       return { type: 'range', request: readRangeRequest(reader) }
@@ -162,7 +162,7 @@ function readOperation(reader: ByteReader, depth: number): TxnOperation {
     case Operation.txn:
       return { type: 'txn', txn: readTxnAt(reader, depth + 1) }
     default:
-      return unknownValue('transaction operation', kind)
+      return unknownValue('transaction operation', kind satisfies never)
   }
 }
 

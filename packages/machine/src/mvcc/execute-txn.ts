@@ -11,6 +11,7 @@ import { Expiry } from './expiry.js'
 import { livingLease } from './leases.js'
 import { MAX_READ_WRITE_OVERLAPS, PlannedWrites } from './planned-writes.js'
 import { RangeScan, revisionToScan } from './range.js'
+import { OPERATION_ADDS_DATA } from '../model/command-traits.js'
 import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResult } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 import { decodeRecord } from './record.js'
@@ -317,7 +318,7 @@ function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budg
 }
 
 export const adds = (path: Path): boolean =>
-  path.steps.some((step) => (step.type === 'txn' ? adds(step.path) : step.type === 'put' || step.type === 'append'))
+  path.steps.some((step) => (step.type === 'txn' ? adds(step.path) : OPERATION_ADDS_DATA[step.type]))
 
 /** Returns the lease for a put with a TTL. */
 type LeaseForKey = (key: ByteString, ttlMs: number) => bigint

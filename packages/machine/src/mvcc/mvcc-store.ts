@@ -23,7 +23,7 @@ import {
   SWEPT_BLOCKS_PER_COMMAND,
 } from '../model/limits.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
-import { ADDING } from '../model/adds-data.js'
+import { COMMAND_TRAITS } from '../model/command-traits.js'
 import { type AlarmKind, alarmsWith, saysFull } from '../model/alarms.js'
 import { isOverrun, keepUp, sweep } from './compaction.js'
 import { type Counters, readCounters } from './counters.js'
@@ -43,9 +43,6 @@ import { isKeyLease, queueKey } from '../model/lease-ids.js'
 import { withReading } from './key-clock.js'
 import { behindPrefix } from './table-keys.js'
 import { Expiry } from './expiry.js'
-
-/** The commands that a CORRUPT alarm blocks. Leases can still be renewed, and still expire. */
-const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
 
 /** While leases exist, an idle leader logs cluster time this often. A new leader resumes from the logged time, so gaps extend leases. */
 const LEASE_CHECKPOINT_MS = 60_000
@@ -366,8 +363,9 @@ export class StoreWrites {
   }
 
   #alarmRefusal(type: Command['type']): RefusalCode | null {
-    if (this.#isFull() && ADDING.has(type)) return 'NO_SPACE'
-    return CHANGING.has(type) && this.#isRaised('corrupt') ? 'CORRUPT_ALARM' : null
+    const { addsData, changesState } = COMMAND_TRAITS[type]
+    if (addsData && this.#isFull()) return 'NO_SPACE'
+    return changesState && this.#isRaised('corrupt') ? 'CORRUPT_ALARM' : null
   }
 
   #put(command: PutCommand, timeMs: number): CommandResult {

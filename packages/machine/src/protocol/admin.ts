@@ -23,7 +23,7 @@
  * A row that is not healthy, has heardMsAgo 0 and is not probed means a stalled disk. Older clients show such a member as silent.
  */
 import { asMemberId, type Member, type MembershipChange } from '@balsa/raft'
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/raft/internal'
 import type { HashMark } from '../machine/hash-marks.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
 
@@ -119,9 +119,9 @@ const REQUESTS = { members: 1, change: 2, transfer: 3, stateHashes: 4, alarms: 5
 const CHANGES = { add: 1, promote: 2, demote: 3, remove: 4, replace: 5, update: 6 } as const
 const ANSWERS = { members: 1, changed: 2, transferred: 3, stateHashes: 4, alarms: 5 } as const
 /** The wire number is the position, so only append to these lists. */
-const ROLES: readonly MembershipRole[] = ['voter', 'learner', 'witness']
-const STAGES: readonly MembershipStage[] = ['settled', 'joining', 'leaving']
-const SENDING: readonly MemberDetail['sending'][] = ['self', 'probe', 'replicate', 'snapshot']
+const ROLES = everyOf<MembershipRole>()(['voter', 'learner', 'witness'])
+const STAGES = everyOf<MembershipStage>()(['settled', 'joining', 'leaving'])
+const SENDING = everyOf<MemberDetail['sending']>()(['self', 'probe', 'replicate', 'snapshot'])
 const SMALLEST_CHANGE_BYTES = 2
 const SMALLEST_ROW_BYTES = 12
 const SMALLEST_MARK_BYTES = 2
@@ -129,16 +129,23 @@ const SMALLEST_ALARM_BYTES = 10
 
 export function writeAdminRequest(writer: ByteWriter, request: AdminRequest): void {
   writer.u8(REQUESTS[request.type])
-  if (request.type === 'transfer') writer.varint(request.target ?? 0)
-  if (request.type === 'alarms') writer.boolean(request.disarm)
-  if (request.type !== 'change') return
-  writer.boolean(request.force)
-  writer.varint(request.changes.length)
-  for (const change of request.changes) writeChange(writer, change)
+  switch (request.type) {
+    case 'members':
+    case 'stateHashes':
+      return
+    case 'transfer':
+      return writer.varint(request.target ?? 0)
+    case 'alarms':
+      return writer.boolean(request.disarm)
+    case 'change':
+      writer.boolean(request.force)
+      writer.varint(request.changes.length)
+      for (const change of request.changes) writeChange(writer, change)
+  }
 }
 
 export function readAdminRequest(reader: ByteReader): AdminRequest {
-  const type = reader.u8('admin type')
+  const type = reader.u8('admin type') as CodeIn<typeof REQUESTS>
   switch (type) {
     case REQUESTS.members:
       return { type: 'members' }
@@ -157,7 +164,7 @@ export function readAdminRequest(reader: ByteReader): AdminRequest {
       return { type: 'change', changes, force }
     }
     default:
-      return reader.fail('admin type', `${type} is unknown`)
+      return reader.fail('admin type', `${type satisfies never} is unknown`)
   }
 }
 
@@ -171,7 +178,7 @@ function writeChange(writer: ByteWriter, change: MembershipChange): void {
 }
 
 function readChange(reader: ByteReader): MembershipChange {
-  const type = reader.u8('change type')
+  const type = reader.u8('change type') as CodeIn<typeof CHANGES>
   switch (type) {
     case CHANGES.add:
       return { type: 'add', member: readMember(reader), promote: reader.boolean('promote'), witness: reader.boolean('witness') }
@@ -186,7 +193,7 @@ function readChange(reader: ByteReader): MembershipChange {
     case CHANGES.update:
       return { type: 'update', member: readMember(reader) }
     default:
-      return reader.fail('change type', `${type} is unknown`)
+      return reader.fail('change type', `${type satisfies never} is unknown`)
   }
 }
 
@@ -221,7 +228,7 @@ export function writeAdminAnswer(writer: ByteWriter, answer: AdminAnswer): void 
 }
 
 export function readAdminAnswer(reader: ByteReader): AdminAnswer {
-  const type = reader.u8('admin type')
+  const type = reader.u8('admin type') as CodeIn<typeof ANSWERS>
   switch (type) {
     case ANSWERS.members:
       return { type: 'members', view: readView(reader) }
@@ -243,7 +250,7 @@ export function readAdminAnswer(reader: ByteReader): AdminAnswer {
       return { type: 'changed', index, ids }
     }
     default:
-      return reader.fail('admin type', `${type} is unknown`)
+      return reader.fail('admin type', `${type satisfies never} is unknown`)
   }
 }
 

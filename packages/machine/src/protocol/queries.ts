@@ -13,7 +13,7 @@
  *              u8 4 txn    | varint revision | u8 refusal | when none: outcome (txn-codec.ts)
  *              u8 5 leaseTimes | varint revision | varint count, each varint (0 for a missing lease, else remainingMs + 1)
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, type CodeIn } from '@balsa/raft/internal'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import type {
   GetsAnswer,
@@ -77,7 +77,7 @@ export function writeQuery(writer: ByteWriter, query: ClientQuery): void {
 }
 
 export function readQuery(reader: ByteReader): ClientQuery {
-  const kind = reader.u8('query')
+  const kind = reader.u8('query') as CodeIn<typeof Kind>
   switch (kind) {
     case Kind.gets:
       return readGets(reader)
@@ -100,7 +100,7 @@ export function readQuery(reader: ByteReader): ClientQuery {
     case Kind.txn:
       return { type: 'txn', txn: readReadingTxn(reader) }
     default:
-      return reader.fail('query', `${kind} is unknown`)
+      return reader.fail('query', `${kind satisfies never} is unknown`)
   }
 }
 
@@ -148,7 +148,7 @@ const NOTHING = { entries: [], more: false, count: 0 }
 const NO_OUTCOME = { succeeded: false, responses: [] }
 
 export function readQueryAnswer(reader: ByteReader): ClientQueryAnswer {
-  const kind = reader.u8('answer')
+  const kind = reader.u8('answer') as CodeIn<typeof Kind>
   const revision = reader.varint('revision')
   switch (kind) {
     case Kind.gets:
@@ -173,7 +173,7 @@ export function readQueryAnswer(reader: ByteReader): ClientQueryAnswer {
       return { type: 'txn', revision, refusal, outcome: refusal === null ? readOutcome(reader) : null }
     }
     default:
-      return reader.fail('answer', `${kind} is unknown`)
+      return reader.fail('answer', `${kind satisfies never} is unknown`)
   }
 }
 

@@ -5,7 +5,7 @@
  * Protocol version 3 adds two linearizable reads that yield to reservations, each followed by a varint session: 3 is refused if a key is
  * reserved, and 4 waits.
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, everyOf } from '@balsa/raft/internal'
 
 /**
  * - `linearizable`: sees every write that was acknowledged before the read began.
@@ -34,7 +34,7 @@ export interface ReadMode {
 }
 
 /** The wire number is the position. */
-export const CONSISTENCIES: readonly Consistency[] = ['linearizable', 'stale', 'lease']
+export const CONSISTENCIES: readonly Consistency[] = everyOf<Consistency>()(['linearizable', 'stale', 'lease'])
 
 const IF_RESERVED = { refuse: 3, wait: 4 } as const
 

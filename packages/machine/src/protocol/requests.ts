@@ -16,7 +16,7 @@
  * The client chooses ids that are never 0 and unique among its pending requests. Responses may arrive in any order.
  */
 import type { Crc32, VersionRange } from '@balsa/raft'
-import { beginFrame, ByteReader, type ByteWriter, endFrame } from '@balsa/raft/internal'
+import { beginFrame, ByteReader, type ByteWriter, type CodeIn, endFrame } from '@balsa/raft/internal'
 import { type Command, decodeCommand } from '../model/command.js'
 import { MAX_REQUEST_BYTES } from '../model/limits.js'
 import { type AdminRequest, readAdminRequest, writeAdminRequest } from './admin.js'
@@ -84,30 +84,40 @@ export interface WriteRequest {
 export function writeRequest(writer: ByteWriter, request: ClientRequest, crc32: Crc32): void {
   const start = beginFrame(writer)
   writer.u8(RequestType[request.type])
-  if (request.type === 'hello') {
-    writer.u16(request.protocol.min)
-    writer.u16(request.protocol.max)
-  } else {
-    writer.u32(request.id)
-    if (request.type === 'write') writer.raw(request.command)
-    if (request.type === 'admin') writeAdminRequest(writer, request.admin)
-    if (request.type === 'history') writeCheckpoint(writer, request.checkpoint)
-    if (request.type === 'watch') {
-      writer.u32(request.credit)
-      writeWatchRequest(writer, request.watch)
-    }
-    if (request.type === 'credit') writer.u32(request.bytes)
-    if (request.type === 'login') for (const text of [request.user, request.password, request.token]) writer.string(text)
-    if (request.type === 'query') {
-      writeReadMode(writer, request)
-      writeQuery(writer, request.query)
-    }
-    if (request.type === 'get') {
-      writeReadMode(writer, request)
-      writer.bytes(request.key)
-    }
-  }
+  if (request.type !== 'hello') writer.u32(request.id)
+  writeFields(writer, request)
   endFrame(writer, start, crc32)
+}
+
+function writeFields(writer: ByteWriter, request: ClientRequest): void {
+  switch (request.type) {
+    case 'write':
+      return writer.raw(request.command)
+    case 'get':
+      writeReadMode(writer, request)
+      return writer.bytes(request.key)
+    case 'query':
+      writeReadMode(writer, request)
+      return writeQuery(writer, request.query)
+    case 'watch':
+      writer.u32(request.credit)
+      return writeWatchRequest(writer, request.watch)
+    case 'credit':
+      return writer.u32(request.bytes)
+    case 'history':
+      return writeCheckpoint(writer, request.checkpoint)
+    case 'admin':
+      return writeAdminRequest(writer, request.admin)
+    case 'login':
+      for (const text of [request.user, request.password, request.token]) writer.string(text)
+      return
+    case 'hello':
+      writer.u16(request.protocol.min)
+      return writer.u16(request.protocol.max)
+    case 'status':
+    case 'cancel':
+      return
+  }
 }
 
 /**
@@ -116,7 +126,7 @@ export function writeRequest(writer: ByteWriter, request: ClientRequest, crc32: 
  */
 export function decodeRequest(body: Uint8Array): DecodedRequest {
   const reader = new ByteReader(body, 'client request')
-  const type = reader.u8('frame type')
+  const type = reader.u8('frame type') as CodeIn<typeof RequestType>
   if (type === RequestType.hello) return { type: 'hello', protocol: readVersions(reader) }
   if (!REQUEST_TYPES.has(type)) reader.fail('frame type', `${type} is unknown`)
   const id = reader.u32('id')
@@ -136,7 +146,7 @@ export function decodeRequest(body: Uint8Array): DecodedRequest {
   return request
 }
 
-function readRest(reader: ByteReader, type: number, id: number): DecodedRequest {
+function readRest(reader: ByteReader, type: CodeIn<Omit<typeof RequestType, 'hello' | 'get' | 'write'>>, id: number): DecodedRequest {
   switch (type) {
     case RequestType.query: {
       const mode = readReadMode(reader)
@@ -154,7 +164,7 @@ function readRest(reader: ByteReader, type: number, id: number): DecodedRequest 
       return { type: 'history', id, checkpoint: readCheckpoint(reader) }
     case RequestType.admin:
       return { type: 'admin', id, admin: readAdminRequest(reader) }
-    default:
+    case RequestType.status:
       return { type: 'status', id }
   }
 }

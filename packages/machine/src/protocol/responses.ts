@@ -16,7 +16,7 @@
  *     admin    u8 96 | u32 id | admin answer (admin.ts)
  */
 import { BalsaError, type Crc32, ERROR_FAMILIES, type ErrorFamily, isErrorCode } from '@balsa/raft'
-import { beginFrame, ByteReader, type ByteWriter, endFrame } from '@balsa/raft/internal'
+import { beginFrame, ByteReader, type ByteWriter, type CodeIn, endFrame, everyOf } from '@balsa/raft/internal'
 import type { KeyRecord } from '../model/key-record.js'
 import { readRecord, withValue, writeRecord } from '../model/txn-codec.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
@@ -88,7 +88,7 @@ export type ServerResponse =
   | { readonly type: 'history'; readonly id: number; readonly contained: boolean }
   | { readonly type: 'admin'; readonly id: number; readonly admin: AdminAnswer }
 
-const FAMILIES: readonly ErrorFamily[] = ['refused', 'unknown', 'fatal']
+const FAMILIES = everyOf<ErrorFamily>()(['refused', 'unknown', 'fatal'])
 const MAX_TEXT = 1000
 
 /** Converts an error for an error frame. Anything but a BalsaError becomes OUTCOME_UNKNOWN without its message, which may hold secrets. */
@@ -169,7 +169,7 @@ const sendable = (text: string): string => text.slice(0, MAX_TEXT).replace(/\p{S
 /** Decodes a frame's body; byte fields are views into it. Throws MALFORMED for a bad field. */
 export function decodeResponse(body: Uint8Array): ServerResponse {
   const reader = new ByteReader(body, 'server response')
-  const type = reader.u8('frame type')
+  const type = reader.u8('frame type') as CodeIn<typeof ResponseType>
   const response = type === ResponseType.welcome ? readWelcome(reader) : readAnswer(reader, type)
   reader.end()
   return response
@@ -190,7 +190,7 @@ function readWelcome(reader: ByteReader): ServerResponse {
   return { type: 'welcome', welcome: { ...welcome, cluster: readClusterInfo(reader) } }
 }
 
-function readAnswer(reader: ByteReader, type: number): ServerResponse {
+function readAnswer(reader: ByteReader, type: CodeIn<Omit<typeof ResponseType, 'welcome'>>): ServerResponse {
   switch (type) {
     case ResponseType.result:
       return { type: 'result', id: readId(reader), result: readResult(reader) }
@@ -220,7 +220,7 @@ function readAnswer(reader: ByteReader, type: number): ServerResponse {
     case ResponseType.error:
       return { type: 'error', id: reader.u32('id'), error: readError(reader) }
     default:
-      return reader.fail('frame type', `${type} is unknown`)
+      return reader.fail('frame type', `${type satisfies never} is unknown`)
   }
 }
 

@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, everyOf } from '@balsa/raft/internal'
 import { type MembershipRole, readMembershipRole, writeMembershipRole } from './admin.js'
 
 /** A member's current Raft role. */
@@ -69,7 +69,7 @@ export interface MemberStatus {
 }
 
 /** The wire number is the position, so only append to this list. */
-const ROLES: readonly MemberRole[] = ['follower', 'preCandidate', 'candidate', 'leader']
+const ROLES = everyOf<MemberRole>()(['follower', 'preCandidate', 'candidate', 'leader'])
 
 const NUMBERS = [
   'clusterId',

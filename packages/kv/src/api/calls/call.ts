@@ -1,5 +1,5 @@
 import { type RefusalCode, refusalError } from '@balsa/machine/internal'
-import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type ErrorCode, type Timer } from '@balsa/raft'
 import { type CancelReason, invariant, PendingCall } from '@balsa/raft/internal'
 import type { Ticket } from '../order/ticket.js'
 import type { CallOptions } from '../store-types.js'
@@ -50,7 +50,7 @@ interface Sending {
 const MAX_OPEN_ATTEMPTS = 8
 
 /** Refusals that the session does not record as the write's result, so an earlier attempt may still have been applied. */
-const NOT_RECORDED: ReadonlySet<string> = new Set([
+const NOT_RECORDED: ReadonlySet<ErrorCode> = new Set([
   'SESSION_EXPIRED',
   'SESSION_LIMIT',
   'STALE_REQUEST',

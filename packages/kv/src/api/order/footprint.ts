@@ -66,7 +66,11 @@ export function writeFootprint(draft: WriteCommand): Footprint {
     case 'compact':
     case 'bumpRevision':
       return writing([HISTORY])
-    default:
+    case 'put':
+    case 'append':
+    case 'delete':
+    case 'compareAndPut':
+    case 'increment':
       return writing([keyToString(draft.key)])
   }
 }

@@ -1,7 +1,7 @@
 /** The keys of a mirror. Every change is synchronous, so a reader sees all of a transaction or none of it. */
 import { keyToString } from '@balsa/machine/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { everyOf, invariant } from '@balsa/raft/internal'
 import type { KeyValue } from '../../api/store-types.js'
 import type { KeyTtl, KeyTtls } from './key-ttls.js'
 import type { MirrorChange } from './types.js'
@@ -50,7 +50,7 @@ export type Changes = Record<Scope, MirrorChange[]>
 export type Scope = 'all' | 'values'
 
 const isIn = (scope: Scope, key: { readonly isInternal: boolean }): boolean => scope === 'all' || !key.isInternal
-const SCOPES: readonly Scope[] = ['all', 'values']
+const SCOPES = everyOf<Scope>()(['all', 'values'])
 
 export class Contents {
   readonly listeners = new Set<(changes: Changes) => void>()
