@@ -111,7 +111,7 @@ describe('command codec', () => {
 
   it.each(TYPES)('round-trips %s with every kind of stamp', (type) => {
     for (const commands of commandsOf(type))
-      fc.assert(fc.property(commands, (given) => void expect(decodeCommand(encodeCommand(given))).toEqual(given)))
+      fc.assert(fc.property(commands, (given) => expect(decodeCommand(encodeCommand(given))).toEqual(given)))
   })
 
   it('rejects mutated or truncated bytes with a BalsaError, unless they encode a command exactly', () => {

@@ -6,7 +6,9 @@ import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { ChainLink } from './chain-link.js'
 import type { ClientSession } from './client-session.js'
+import type { Draft } from './draft.js'
 import { HAS_FALLBACK } from './option-symbols.js'
+import { writeRefusal } from './write-refusals.js'
 
 export interface CallEnvironment {
   readonly clock: Clock
@@ -97,6 +99,8 @@ export class Call extends PendingCall {
   /** The call's position in its store's order. Null for a read that waits for nothing. */
   ticket: Ticket | null = null
   link: ChainLink | null = null
+  /** The command of a write in a session. */
+  draft: Draft | null = null
 
   constructor(
     environment: CallEnvironment,
@@ -225,7 +229,7 @@ export class Call extends PendingCall {
     // The session has recorded this result, so every other attempt gets it too.
     this.link?.answered(result)
     if (this.link?.kind === 'write' && this.link.holds === false) this.#skipped()
-    else this.#settle(() => (result.type === 'refused' ? this.#reject(refusalError(result.code)) : this.#resolve(answer)))
+    else this.#settle(() => (result.type === 'refused' ? this.#reject(writeRefusal(this.draft, result.code)) : this.#resolve(answer)))
   }
 
   #skipped(): void {

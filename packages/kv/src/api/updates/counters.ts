@@ -7,8 +7,9 @@ import { isUnavailable } from '../calls/commands.js'
 import { incrementResult } from '../calls/results.js'
 import { describeValue, invalid, toKey, toNumber } from '../calls/selection.js'
 import { unexpectedResponse } from '../calls/transactions.js'
+import { counterOverflow, noCounter } from '../calls/write-refusals.js'
 import type { BytesLike } from '../store-types.js'
-import { Budget, type MultiStepEnvironment, hasCode } from '../calls/budget.js'
+import { Budget, type MultiStepEnvironment } from '../calls/budget.js'
 import { readWithTtl } from '../expiry/time-left.js'
 import type { IncrementOptions, WindowOptions, WithTtl } from '../store.js'
 import type { EntriesUpdater } from './update-attempt.js'
@@ -72,8 +73,7 @@ export class Counters {
       }))
     } catch (error) {
       if (isUnavailable(error)) return null
-      if (hasCode(error, 'INVALID')) throw noCounter()
-      throw hasCode(error, 'TOO_LARGE') ? overflow(increment.by) : error
+      throw error
     }
   }
 
@@ -81,7 +81,7 @@ export class Counters {
     const add: EntriesUpdater = ([current = null], transaction) => {
       const value = current === null ? 0 : parseCounter(current.value)
       if (value === null) throw noCounter()
-      if (!Number.isSafeInteger(value + by)) throw overflow(by)
+      if (!Number.isSafeInteger(value + by)) throw counterOverflow(by)
       if (ttlMs > 0 && (current === null || (isWindow && current.lease === 0n))) transaction.expire(key, ttlMs)
       return [String(value + by)]
     }
@@ -111,7 +111,6 @@ export class Counters {
   }
 }
 
-/** After this check, the cluster's INVALID and TOO_LARGE concern the stored value. */
 function checked(increment: Increment): Increment {
   const { by, ttlMs } = increment
   if (!Number.isSafeInteger(by)) throw invalid(`increment: the amount must be a safe integer, not ${describeValue(by)}`)
@@ -124,8 +123,3 @@ function windowResult(result: CommandResult): WithTtl<number> {
   if (result.type !== 'incremented' || result.remainingMs === undefined) throw unexpectedResponse(result.type)
   return { value: result.value, remainingMs: result.remainingMs }
 }
-
-const RESET = { hint: 'Reset the counter with put, or delete the key.' }
-const noCounter = (): BalsaError =>
-  new BalsaError('INVALID', 'increment: the stored value is not a safe integer in decimal notation', RESET)
-const overflow = (by: number): BalsaError => new BalsaError('TOO_LARGE', `increment: the counter plus ${by} is not a safe integer`, RESET)
