@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Namespace } from '@balsa/kv'
 import { freePorts } from 'test-ports'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from './connect.js'
 import { openStore } from './open-store.js'
 import { testStore } from './test-store/test-store.js'
@@ -100,6 +100,23 @@ it.each([
   let polls = 0
   while (polls < 1e7 && (await store.get('flag')) === null) polls++
   expect(polls).toBeLessThan(1e7)
+})
+
+it('serves a page of gets in one event-loop iteration although another call is pending', async () => {
+  const { store } = await opened()
+  const listPage = async (): Promise<void> => {
+    for (let gets = 0; gets < 60; gets++) await store.get('n/k')
+  }
+  const isPageAtOnce = async (): Promise<boolean> => {
+    // Each reading of the clock takes a microsecond, however busy the machine is.
+    let nowMs = performance.now()
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 0.001))
+    const pending = store.increment('hits')
+    const result = await isAtOnce(listPage).finally(() => clock.mockRestore())
+    await pending
+    return result
+  }
+  await expect.poll(isPageAtOnce, { timeout: 30_000 }).toBe(true)
 })
 
 it('yields after a few gets if the caller computes between them', async () => {

@@ -42,7 +42,7 @@ export class ImmediateGets {
     this.#backend = backend
     this.#order = order
     this.#requests = requests
-    this.#slice = new ReadSlice(clock, () => !order.isIdle)
+    this.#slice = new ReadSlice(clock)
   }
 
   get(given: BytesLike, onTimeLeft: OnTimeLeft | undefined): Promise<KeyValue | null> | null {

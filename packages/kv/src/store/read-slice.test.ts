@@ -3,11 +3,11 @@ import { expect, it, vi } from 'vitest'
 import { ReadSlice } from './read-slice.js'
 
 /** A slice whose clock moves only when the test says so. */
-function started(hasPendingCall = false) {
+function started() {
   const time = { nowMs: 0 }
   const deferred: (() => void)[] = []
   const clock: Pick<Clock, 'now' | 'defer'> = { now: () => time.nowMs, defer: (callback) => void deferred.push(callback) }
-  const slice = new ReadSlice(clock as Clock, () => hasPendingCall)
+  const slice = new ReadSlice(clock as Clock)
   const run = (read: () => string | undefined): Promise<string> => slice.run(read, async () => 'requested')
   return { time, run, nextIteration: () => deferred.splice(0).forEach((callback) => callback()) }
 }
@@ -31,14 +31,4 @@ it('sends a request for a postponed read that fails, and for those that exceed t
   const results = Promise.all([run(() => undefined), run(slow), run(slow), run(slow)])
   nextIteration()
   expect(await results).toEqual(['requested', 'read until 8', 'read until 11', 'requested'])
-})
-
-it.each([
-  { hasPendingCall: true, gets: 13 },
-  { hasPendingCall: false, gets: 128 },
-])('lets the event loop run sooner while a call is pending (%o)', ({ hasPendingCall, gets }) => {
-  const { time, run } = started(hasPendingCall)
-  const read = vi.fn(() => String((time.nowMs += 1 / 128)))
-  for (let left = 500; left > 0; left--) void run(read)
-  expect(read.mock.calls.length).toBe(gets)
 })

@@ -5,8 +5,6 @@ import type { Clock } from '@balsa/raft'
  * such wait takes milliseconds, so a shorter time would slow a loop of gets.
  */
 const YIELD_AFTER_MS = 1
-/** The same while the store has a call pending. A write takes several iterations, so a loop of gets delays it by several times this. */
-const YIELD_TO_CALLS_AFTER_MS = 0.1
 /** The time that the reads themselves may take in one iteration. A burst of them could otherwise wait for the disk for seconds. */
 const MAX_READING_MS = 4
 /** A read counts as at least this long, so that a loop also yields under a test's clock that stands still. */
@@ -20,15 +18,13 @@ const LEAST_READ_MS = 0.002
  */
 export class ReadSlice {
   readonly #clock: Clock
-  readonly #hasPendingCall: () => boolean
   readonly #postponed: (() => void)[] = []
   #hasBegun = false
   #yieldAtMs = 0
   #readingMs = 0
 
-  constructor(clock: Clock, hasPendingCall: () => boolean) {
+  constructor(clock: Clock) {
     this.#clock = clock
-    this.#hasPendingCall = hasPendingCall
   }
 
   /**
@@ -58,7 +54,7 @@ export class ReadSlice {
     const nowMs = this.#clock.now()
     if (this.#hasBegun) return nowMs
     this.#hasBegun = true
-    this.#yieldAtMs = nowMs + (this.#hasPendingCall() ? YIELD_TO_CALLS_AFTER_MS : YIELD_AFTER_MS)
+    this.#yieldAtMs = nowMs + YIELD_AFTER_MS
     this.#readingMs = 0
     this.#clock.defer(() => {
       this.#hasBegun = false
