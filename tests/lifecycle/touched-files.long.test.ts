@@ -177,13 +177,11 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     const writeUntil = async (pattern: RegExp) => {
       while ((await namesOf(site, 'm1', pattern)).length === 0) await store.put('large', Buffer.alloc(1_000_000))
     }
-    // The third segment is the first whole one. Until then, the only spare is a placeholder.
-    await writeUntil(/^wal-0+3\./)
     await writeUntil(/^spare-[1-9]/)
     const [spare = ''] = (await namesOf(site, 'm1', /^spare-[1-9]/)).map((name) => site.path('m1', name))
     await expect.poll(async () => (await stat(spare)).size, PATIENT).toBe(16 * 1024 * 1024)
     await TOUCHES.cut(spare)
-    await writeUntil(/^wal-0+[4-9]\./)
+    await writeUntil(/^wal-0+[2-9]\./)
     await store.put('last', 'kept')
     await store.close()
     await using again = await open()

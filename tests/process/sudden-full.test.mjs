@@ -1,12 +1,13 @@
 // @ts-check
-/** A new store's log is small, but it survives an ample disk that fills at once. The disk is a large tmpfs, which is then shrunk. */
+/** A new store survives an ample disk that fills at once. The disk is a large tmpfs, which is then shrunk. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync, statfsSync, statSync } from 'node:fs'
+import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { openStore, Replica, replicate } from 'balsa'
+import { releasedBuild } from '../release/released-build.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { HOST, pickPort } from '../support/ports.mjs'
 import { Table } from './table-machine.mjs'
@@ -114,7 +115,7 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
     })
   }
 
-  test(`${name}, closed while small: opens on a full disk, reads, deletes, and loses nothing`, OPTIONS, async (context) => {
+  test(`${name}, closed while young: opens on a full disk, reads, deletes, and loses nothing`, OPTIONS, async (context) => {
     const dataDir = mkdtempSync(join(root, 'data-'))
     let app = await open(dataDir)
     context.after(() => {
@@ -128,7 +129,7 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
     app = await open(dataDir)
     assert.ok(await app.has('kept'))
     await app.remove('deleted')
-    // A store lacks its reserve, and so refuses writes at once. The others have kept the room of a whole segment.
+    // A store lacks its reserve, and so refuses writes at once. The others use the room in their log.
     const isStore = /store/i.test(name)
     let count = 0
     const write = async () => {
@@ -139,12 +140,51 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
     assert.ok(await app.has('kept'))
     freeDisk()
     await until(() => app.set('after', '').then(() => true, ignore), { what: 'writes to resume', timeoutMs: 60_000 })
-    // The log has its placeholder again, for the next time that the disk fills.
-    const holdsRoom = (/** @type {string} */ file) =>
-      file.startsWith('spare-') && (statSync(join(dataDir, file), { throwIfNoEntry: false })?.size ?? 0) >= 4 * 2 ** 20
-    if (isStore) await until(() => readdirSync(dataDir).find(holdsRoom), { what: 'the placeholder' })
     await app.close()
     app = await open(dataDir)
     assert.deepEqual(await Promise.all(['kept', 'deleted', 'key0', 'after'].map(app.has)), [true, false, !isStore, true])
   })
 }
+
+test('a young store on a full disk deletes all its keys, and opens again', OPTIONS, async (context) => {
+  context.after(freeDisk)
+  const dataDir = mkdtempSync(join(root, 'data-'))
+  const young = await openStore({ dataDir, logger })
+  for (let at = 0; at < 150; at++) await young.put(`key${at}`, 'value')
+  await young.close()
+  fillDisk()
+  const first = await openStore({ dataDir, logger })
+  context.after(() => first.close())
+  for (let at = 1; at < 150; at++) await first.delete(`key${at}`)
+  await first.close()
+  const second = await openStore({ dataDir, logger })
+  context.after(() => second.close())
+  assert.equal((await second.get('key0'))?.text(), 'value')
+})
+
+test('a small log of 0.9.0 serves reads while it has room, and then the opening fails with NO_SPACE', OPTIONS, async (context) => {
+  context.after(freeDisk)
+  /** @type {typeof openStore} */
+  const openEarlier = (await import(releasedBuild('0.9.0').index)).openStore
+  const dataDir = mkdtempSync(join(root, 'data-'))
+  const earlier = await openEarlier({ dataDir, logger })
+  for (let at = 0; at < 45; at++) await earlier.put('key', 'value')
+  await earlier.close()
+  let reads = 0
+  const read = async () => {
+    const store = await openStore({ dataDir, logger, openTimeoutMs: 500 })
+    const entry = await store.get('key')
+    await store.close()
+    assert.equal(entry?.text(), 'value')
+  }
+  const readOnFullDisk = async () => {
+    for (; reads < 200; reads++) {
+      fillDisk()
+      await read()
+    }
+  }
+  await assert.rejects(readOnFullDisk(), { code: 'NO_SPACE', message: /the disk of .* is full/ })
+  assert.ok(reads > 0)
+  freeDisk()
+  await read()
+})

@@ -1,5 +1,5 @@
 // @ts-check
-/** Earlier releases create only whole log segments. They must still open and continue a log whose segments are small. */
+/** Release 0.9.0 began a log with small segments. This release continues such a log with whole ones, and 0.9.0 still opens it. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,11 +11,11 @@ import { clusterVersionOf, releasedBuild } from './released-build.mjs'
 const KIB = 1024
 const VALUE = 'x'.repeat(300 * KIB)
 
-test('0.8.0 and this release take turns on a directory whose log is growing', async (context) => {
+test('0.9.0 and this release take turns on a directory with small segments', async (context) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-small-segments-'))
   context.after(() => rmSync(dataDir, { recursive: true, force: true }))
   /** @type {typeof openStore} */
-  const openEarlier = (await import(releasedBuild('0.8.0').index)).openStore
+  const openEarlier = (await import(releasedBuild('0.9.0').index)).openStore
   /** @type {string[]} */
   const written = []
   /**
@@ -23,7 +23,7 @@ test('0.8.0 and this release take turns on a directory whose log is growing', as
    * @param {typeof openStore} open @param {string[]} values
    */
   const visit = async (open, ...values) => {
-    const store = await open({ dataDir, maxClusterVersion: clusterVersionOf('0.8.0') })
+    const store = await open({ dataDir, maxClusterVersion: clusterVersionOf('0.9.0') })
     try {
       for (const [at, value] of written.entries()) assert.ok((await store.get(`key${at}`))?.text() === value, `key${at}`)
       for (const value of values) await store.put(`key${written.push(value) - 1}`, value)
@@ -33,9 +33,8 @@ test('0.8.0 and this release take turns on a directory whose log is growing', as
     const segments = readdirSync(dataDir).filter((name) => name.startsWith('wal-'))
     return segments.sort().map((name) => statSync(join(dataDir, name)).size / KIB)
   }
-  assert.deepEqual(await visit(openStore, 'first'), [64])
-  assert.deepEqual(await visit(openEarlier, 'second'), [64])
-  assert.equal((await visit(openStore, VALUE)).at(-1), KIB)
-  assert.equal((await visit(openEarlier, VALUE, VALUE, VALUE)).at(-1), 16 * KIB)
+  assert.deepEqual(await visit(openEarlier, 'first', VALUE), [64, KIB])
+  assert.equal((await visit(openStore, 'second')).at(-1), 16 * KIB)
+  await visit(openEarlier, VALUE)
   await visit(openStore)
 })

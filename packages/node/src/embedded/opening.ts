@@ -44,6 +44,12 @@ const WARN_GAP_MS = 2000
 const HINT =
   'Start a majority of the members with the same secret or certificates, and check that they reach each other. openTimeoutMs sets the wait.'
 
+/** The error with which a wait ends. */
+interface Timeout {
+  readonly code: 'DEADLINE' | 'NO_SPACE'
+  readonly hint: string
+}
+
 /** Warns of the reason for a wait whenever it differs from the last one that was shown. */
 export class ReasonLog {
   readonly #call: string
@@ -80,21 +86,19 @@ export class Opening {
     this.#log = new ReasonLog(call, context.warn)
   }
 
-  /** Pauses briefly while other members are missing. Throws the errors of `check`. */
-  async blocked(reason: string): Promise<void> {
-    this.check(reason)
+  /** Pauses briefly while other members or disk space are missing. Throws the errors of `check`. */
+  async blocked(reason: string, timeout?: Timeout): Promise<void> {
+    this.check(reason, timeout)
     await this.#pause(reason)
   }
 
-  /** Throws ABORTED if the signal has aborted, or DEADLINE if opening has been blocked for longer than the timeout. */
-  check(reason: string): void {
+  /** Throws ABORTED if the signal has aborted, or `timeout` if opening has been blocked for longer than `timeoutMs`. */
+  check(reason: string, timeout: Timeout = { code: 'DEADLINE', hint: this.obstacle?.hint ?? HINT }): void {
     this.#throwIfAborted(reason)
     this.#blockedSinceMs ??= performance.now()
     const waitedMs = performance.now() - this.#blockedSinceMs
     if (waitedMs >= this.timeoutMs)
-      throw new BalsaError('DEADLINE', `${this.#call} timed out after ${this.timeoutMs} ms: ${reason}`, {
-        hint: this.obstacle?.hint ?? HINT,
-      })
+      throw new BalsaError(timeout.code, `${this.#call} timed out after ${this.timeoutMs} ms: ${reason}`, { hint: timeout.hint })
     this.report(reason)
   }
 

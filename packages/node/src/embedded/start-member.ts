@@ -3,7 +3,7 @@ import type { TlsSource } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
 import { Member, type MemberOptions } from '@balsa/server'
-import { DEFAULT_IDENTITY, type EmbeddingOptions, soleMember } from '@balsa/server/internal'
+import { DEFAULT_IDENTITY, type EmbeddingOptions, IS_OUT_OF_SPACE, soleMember } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
 import { findPlace } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'
@@ -11,6 +11,10 @@ import type { StoreSettings } from './store-options.js'
 
 type CommonOptions = Omit<MemberOptions, 'name' | 'clusterId' | 'memberId' | 'members'> & { readonly signal: AbortSignal }
 
+const FULL_DISK = {
+  code: 'NO_SPACE',
+  hint: 'Free space on that disk or raise its quota, then open the store again. No data is lost.',
+} as const
 const UNUSED = { host: '127.0.0.1', port: 0 }
 
 export const startMember = (settings: StoreSettings, context: OpenContext, hooks: EmbeddingOptions = {}): Promise<Member> =>
@@ -80,7 +84,8 @@ async function untilReady(member: Member, opening: Opening): Promise<void> {
     const { ready, reason } = member.readiness
     if (ready && votersOutgoing.length === 0 && joining.every((entry) => entry.id !== id)) return
     const missing = members.filter((peer) => peer.id !== id && !member.isConnected(peer.id)).map(describePeer)
-    if (leaderId !== null || members.length === 1) await opening.progressing(reason, firstReady)
+    if (members.length === 1 && member[IS_OUT_OF_SPACE]) await opening.blocked(`the disk of ${member.dataDir} is full`, FULL_DISK)
+    else if (leaderId !== null || members.length === 1) await opening.progressing(reason, firstReady)
     else await opening.blocked(missing.length === 0 ? reason : `no quorum; ${opening.obstacle?.reason ?? `missing ${missing.join(', ')}`}`)
   }
 }

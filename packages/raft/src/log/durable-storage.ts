@@ -49,7 +49,7 @@ export interface DurableStorageOptions {
    * of 0, peers cannot detect a replaced directory, and a client could forge a batch header inside a command.
    */
   readonly incarnation?: number
-  /** Length of a segment file, at least 4 KiB. May differ from run to run. By default a new log's segments grow from 64 KiB to 16 MiB. */
+  /** Length of a segment file. Default 16 MiB, at least 4 KiB. May differ from run to run. */
   readonly segmentBytes?: number
   /** The bytes of recent entries that recovery keeps for `takeTail`. Default 8 MiB. Afterwards only unsynced entries are cached. */
   readonly cacheBytes?: number
@@ -121,7 +121,7 @@ export class DurableStorage implements Storage {
     const log = await recoverLog({ ...files, cacheBytes, snapshot: snapshots.latest }, logNames)
     await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
-    const opened = log === null ? await startLog(writerOptions, given) : await resumeLog(writerOptions, log, snapshots.latest, logNames)
+    const opened = log === null ? await createLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest, logNames)
     // Remove other stores only now that the current one has been verified.
     if (!isNew) await clearOtherHomes(fileSystem, given.directory, home)
     if (isNew) await writeIdentity(fileSystem, directory, { ...identity, incarnation, home: 0 }, crc32)
@@ -299,12 +299,6 @@ export async function createLog(
   return { writer, state: new LogState(head) }
 }
 
-/** Creates the log of a new directory. Its segments grow, unless the caller has chosen their size. */
-async function startLog(options: WriterOptions, { segmentBytes }: DurableStorageOptions): ReturnType<typeof createLog> {
-  if (segmentBytes === undefined) await options.spares.startSmall()
-  return createLog(options)
-}
-
 async function resumeLog(
   options: WriterOptions,
   log: RecoveredLog,
@@ -333,7 +327,6 @@ async function resumeLog(
   }
   // Finish a compaction that a crash interrupted.
   await writer.compact(state.firstIndex)
-  await options.spares.resumeGrowth(writer.segments.at(-1)?.capacity ?? options.segmentBytes)
   return { writer, state }
 }
 

@@ -6,6 +6,7 @@
 import { BalsaError, invariant } from '../base/errors.js'
 import { asIndex, asTerm, type Configuration, type Identity } from '../base/types.js'
 import { hasRule } from '../base/version-rules.js'
+import { DEFAULT_SEGMENT_BYTES } from './durable-storage.js'
 import { findIdentity, makeHome, writeIdentity } from './identity-file.js'
 import { HeadOrigin } from './record.js'
 import { SegmentWriter } from './segment-writer.js'
@@ -35,7 +36,6 @@ export interface FoundOptions extends StoreOptions {
   readonly segmentBytes?: number
 }
 
-const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
 const HOME = 1
 const FIRST_TERM = asTerm(1)
 

@@ -9,6 +9,7 @@
 import { isStateless } from '../core/witness.js'
 import { BalsaError, invariant } from '../base/errors.js'
 import { asIndex, type Configuration, type Entry, EntryType, type Identity, type LogIndex, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
+import { DEFAULT_SEGMENT_BYTES } from './durable-storage.js'
 import { makeHome, type StoredIdentity, writeIdentity } from './identity-file.js'
 import { readEntriesFromDisk } from './log-reader.js'
 import { HeadOrigin, type LogHead } from './record.js'
@@ -31,7 +32,6 @@ export interface RefoundOptions extends StoreOptions {
   readonly segmentBytes?: number
 }
 
-const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
 const READ_BYTES = 1024 * 1024
 const NOTHING = new Uint8Array(0)
 

@@ -18,7 +18,7 @@ import {
   SECTOR_BYTES,
 } from './record.js'
 import { encodeSegmentHeader, FIRST_BATCH_OFFSET, segmentName } from './segment.js'
-import { type SparePool, syncOrFail } from './spare-pool.js'
+import { type Spare, type SparePool, syncOrFail } from './spare-pool.js'
 
 /** The size limit of a batch, because recovery holds one batch in memory. A larger entry is a batch of its own. */
 export const MAX_BATCH_BYTES = 4 * 1024 * 1024
@@ -107,8 +107,6 @@ export class SegmentWriter {
   #nextSequence: number
   #tail: MutableTail
   #hasSafeNames: boolean
-  /** Whether a snapshot has replaced the log since it was opened. */
-  #isReplaced = false
 
   private constructor(options: WriterOptions, place: WriterPlace) {
     this.#options = options
@@ -170,6 +168,9 @@ export class SegmentWriter {
     if (place.redo !== null) {
       const head = { ...place.redo.tail, origin: HeadOrigin.continued, configuration: options.baseConfiguration() }
       await writer.startSegment(head, { redo: place.redo })
+    } else {
+      const spare = await options.spares.takeAfterSmall(info.capacity, info.capacity - place.offset)
+      if (spare !== null) await writer.startSegment(writer.#continuedHead(), { spare })
     }
     writer.mark()
     await syncOrFail(writer.#requireActive().handle)
@@ -293,7 +294,6 @@ export class SegmentWriter {
       this.#nextSequence = this.#encoder.nextSequence
       this.#encoder.begin(this.#nextSequence)
       this.#recordDurable()
-      this.#options.spares.restorePlaceholder()
       if (active.offset * 2 > active.info.capacity) this.#options.spares.prepare()
     })
   }
@@ -315,7 +315,7 @@ export class SegmentWriter {
    */
   async startSegment(
     head: LogHead,
-    { bytes = 0, redo = null, gap = 0 }: { bytes?: number; redo?: Redo | null; gap?: number } = {},
+    { bytes = 0, redo = null, gap = 0, spare }: { bytes?: number; redo?: Redo | null; gap?: number; spare?: Spare } = {},
   ): Promise<void> {
     invariant(this.#encoder.records === 0, 'everything collected is written before the next segment starts')
     const { crc32, identity, spares, fileSystem, directory } = this.#options
@@ -326,7 +326,8 @@ export class SegmentWriter {
     const start = encodeSegmentStart(crc32, head, redo, { segment, salt, firstBatch, firstSequence })
     const needed = start.end + (redo === null ? alignToSector(bytes) : 0) + SECTOR_BYTES
     invariant(needed <= MAX_SEGMENT_BYTES, 'a record fits into a segment', { bytes })
-    const { handle, path, capacity } = await (redo === null ? spares.take(needed) : spares.takeForRecovery(needed))
+    const { handle, path, capacity } = spare ?? (await (redo === null ? spares.take(needed) : spares.takeForRecovery(needed)))
+    invariant(needed <= capacity, 'a spare holds the start of its segment', { needed, capacity })
     handle.write(0, encodeSegmentHeader({ identity, segment, salt, firstBatch, firstSequence, capacity }, crc32))
     for (const batch of start.batches) handle.write(batch.offset, batch.bytes)
     await syncOrFail(handle)
@@ -338,7 +339,6 @@ export class SegmentWriter {
     this.#segments.push(info)
     this.#tail = { lastIndex: head.lastIndex, lastTerm: head.lastTerm, timeMs: head.timeMs, hardState: head.hardState }
     if (head.origin === HeadOrigin.installed) this.positions.clear()
-    this.#isReplaced ||= head.origin === HeadOrigin.installed
     this.#nextBatch = firstBatch + start.batches.length
     this.#nextSequence = start.nextSequence
     for (const { record, offset } of start.places) this.#count(record, segment, offset)
@@ -361,15 +361,11 @@ export class SegmentWriter {
   /**
    * Retires the segments whose entries are all below `firstIndex` or replaced. A durable snapshot must cover them. The newest segment
    * that began below `firstIndex` is kept, because recovery reads the log from there.
-   *
-   * A new log's small segments stay until its first whole one is retired, because a damaged state can be rebuilt from a complete log.
    */
   async compact(firstIndex: LogIndex): Promise<void> {
     const { fileSystem, directory, segmentBytes, spares } = this.#options
     const retired: string[] = []
     const keepFrom = this.#segments.findLast((segment) => segment.headLastIndex < firstIndex)?.number ?? 0
-    const isYoung = this.#segments[0]?.number === 1 && !this.#isReplaced
-    if (isYoung && this.#segments.every(({ number, capacity }) => number >= keepFrom || spares.isSmall(capacity))) return
     this.positions.dropSegmentsBelow(keepFrom)
     for (;;) {
       const oldest = this.#segments[0]
@@ -391,7 +387,7 @@ export class SegmentWriter {
 
   async close(): Promise<void> {
     const active = this.#active
-    await this.#options.spares.close()
+    await this.#options.spares.idle()
     if (active === null) return
     this.#active = null
     await active.handle.close()

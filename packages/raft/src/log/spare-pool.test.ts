@@ -4,6 +4,7 @@ import { logSpaceOf } from '../space/space.test-support.js'
 import { SparePool, syncOrFail } from './spare-pool.js'
 
 const BYTES = 8192
+const MIB = 1024 * 1024
 
 async function poolOn(disk: MemoryFileSystem): Promise<SparePool> {
   await disk.makeDirectory('/d')
@@ -33,6 +34,27 @@ describe('SparePool', () => {
     await disk.syncDirectory('/d')
     disk.crash('lost')
     expect(disk.contents('/d/spare-3.tmp')).toEqual(new Uint8Array(3 * BYTES))
+  })
+
+  it('syncs a file in steps in the background, but only once if the log waits for it', async () => {
+    const disk = new MemoryFileSystem()
+    await disk.makeDirectory('/d')
+    const pool = new SparePool(disk, '/d', MIB)
+    const syncsOf = async (work: () => Promise<unknown>): Promise<number> => {
+      let syncs = 0
+      disk.beforeOperation = ({ operation }) => void (syncs += Number(operation === 'datasync'))
+      await work()
+      return syncs
+    }
+    const prepared = (then: () => Promise<unknown>) => () => {
+      pool.prepare()
+      return then()
+    }
+    expect({
+      onDemand: await syncsOf(() => pool.take(MIB)),
+      awaited: await syncsOf(prepared(() => pool.take(MIB))),
+      background: await syncsOf(prepared(() => pool.idle())),
+    }).toEqual({ onDemand: 1, awaited: 1, background: 4 })
   })
 
   it('keeps only one retired segment while space is short', async () => {

@@ -40,12 +40,6 @@ export function openStorage(
   })
 }
 
-/** Opens a log with the default segment size, whose segments grow. */
-export function openGrowingStorage(fileSystem: FileSystem, more: Partial<DurableStorageOptions> = {}): Promise<DurableStorage> {
-  const initialConfiguration = configurationOf(1, 2, 3)
-  return DurableStorage.open({ fileSystem, directory: DIRECTORY, identity: IDENTITY, initialConfiguration, crc32, ...more })
-}
-
 /** Returns an entry with a deterministic payload. */
 export function entryOf(index: number, term: number, size = 40, type: EntryType = EntryType.command): Entry {
   const payload = new Uint8Array(size)

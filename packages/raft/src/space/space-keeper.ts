@@ -60,8 +60,6 @@ export class SpaceKeeper extends DiskSpace {
   readonly clock: Clock
   /** Whether a snapshot or spare segment that does not fit is deleted. A state in memory has no reserve, and needs that space to shrink. */
   givesWay = true
-  /** Whether a store has called `keep`. It refuses writes as soon as its reserve does not fit, so it needs little room in its log. */
-  hasKeptReserve = false
   /** The log's file system, but failing on a full disk. */
   nonWaiting: SpacePorts['fileSystem'] | undefined
   /** Set by the running replica. */
@@ -156,7 +154,6 @@ export class SpaceKeeper extends DiskSpace {
   keep(user: SpaceUser): void {
     const isStart = this.#memory === NO_MEMORY
     this.#user = user
-    this.hasKeptReserve = true
     this.#poll(user)
     // If not even the reserve fits, the disk was full from the start, whatever the first reports promised. They miss a quota, for example.
     void this.#reserving?.then(() => {

@@ -10,6 +10,9 @@ import type { StartedMember } from './member-parts.js'
 import type { RunningMember } from './running-member.js'
 import type { StartOptions } from './slow-start.js'
 
+/** The key of a getter that only `openStore` needs. It is a symbol so that it stays out of the public API. */
+export const IS_OUT_OF_SPACE: unique symbol = Symbol('is out of space')
+
 /**
  * A cluster member as a library: what `balsad` runs. Applications that only need the store use `openStore`.
  *
@@ -82,6 +85,11 @@ export class Member implements AsyncDisposable {
   /** Whether the member should receive traffic, and why. */
   get readiness(): Readiness {
     return this.#running.readiness
+  }
+
+  /** Whether the member's own writes wait for disk space, and it has no reserve left. */
+  get [IS_OUT_OF_SPACE](): boolean {
+    return this.#running.parts.health.space.isStuck
   }
 
   /** Describes the members whose state differs from this member's at the same log index. Null if none is known to differ. */

@@ -26,6 +26,8 @@ import { claimStart, type Withdraw } from './start-claim.js'
 const SUCCESSOR_POLLS = 8
 /** How long one thread of an open store waits for a process that does not share. */
 const LOCKED_WAIT_MS = 60_000
+/** An opening fails with these after its time limit. A takeover has none. */
+const OUTLASTED_BY_TAKEOVER: ReadonlySet<unknown> = new Set(['LOCKED', 'NO_SPACE'])
 const SHORTAGES: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 export type Route = MemberThread | Attachment
@@ -114,7 +116,7 @@ export class MemberSearch {
     return successor?.token === opener.token ? undefined : successor
   }
 
-  /** Returns null if another process has the lock. */
+  /** Returns null if the search must go on, as when another process has the lock. */
   async #start(withdraw: Withdraw): Promise<MemberThread | null> {
     const { settings, opener, context, useWorker } = this.#plan
     const isTakeover = this.#departed !== null
@@ -127,7 +129,7 @@ export class MemberSearch {
     try {
       return await MemberThread.open({ ...settings, waitForDataDirMs, opener }, { ...context, onLocked }, useWorker)
     } catch (error) {
-      if (codeOf(error) === 'UNAVAILABLE' || (codeOf(error) === 'LOCKED' && isTakeover)) return null
+      if (codeOf(error) === 'UNAVAILABLE' || (isTakeover && OUTLASTED_BY_TAKEOVER.has(codeOf(error)))) return null
       throw error
     } finally {
       this.#dials.reset()
