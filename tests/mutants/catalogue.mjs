@@ -31,6 +31,7 @@ import { snapshots } from './catalogue/snapshots.mjs'
 import { storage } from './catalogue/storage.mjs'
 import { storeRules } from './catalogue/store-rules.mjs'
 import { takeover } from './catalogue/takeover.mjs'
+import { transfers } from './catalogue/transfers.mjs'
 
 /**
  * A patch: the built file below packages/, without `dist/` and `.js` (`raft/core/leader`), the exact text to find, and its replacement.
@@ -77,6 +78,7 @@ export const catalogue = [
   ...reservations,
   ...sessions,
   ...takeover,
+  ...transfers,
 ]
 
 /** The number of bugs with keys A to H, not counting variants: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */

@@ -142,6 +142,10 @@ export const CHECKS = {
       'A8',
       'Within 60 s of the last delayed message there is one leader, and all members have applied the same log',
     ],
+    'quorum-catches-up': [
+      'TR1',
+      'While other members stay broken, a quorum that needs a snapshot converges without a write, and then commits',
+    ],
     'serves-after-healing': ['L3', 'Clients can then write and read'],
     'every-member-serves': ['L12', 'Every member with data is ready and takes writes and admin calls'],
     'no-election-when-healthy': ['D8', 'Ten election timeouts pass without an election'],

@@ -26,6 +26,8 @@ export interface DiskConditions {
   slowReadMs: number
   /** The delay for renaming a local snapshot into place. */
   slowSnapshotMs: number
+  /** The delay for the directory sync after a snapshot has got its final name. */
+  slowDirectoryMs: number
   /** Error probabilities, per call. */
   readErrorRate: number
   writeErrorRate: number
@@ -113,6 +115,7 @@ export class DiskPort implements FileSystem {
   receiving = 0
   /** The number of slow reads in flight. */
   reading = 0
+  #hasNamedSnapshot = false
 
   constructor(scheduler: Scheduler, owner: EventOwner, disk: SimDisk, hooks: DiskHooks) {
     this.scheduler = scheduler
@@ -142,6 +145,7 @@ export class DiskPort implements FileSystem {
   }
 
   rename(from: string, to: string): Promise<void> {
+    this.#hasNamedSnapshot ||= to.includes('/snapshot-')
     return this.call('rename', from, () => this.disk.rename(from, to))
   }
 
@@ -150,6 +154,9 @@ export class DiskPort implements FileSystem {
   }
 
   syncDirectory(path: string): Promise<void> {
+    const delayMs = this.#hasNamedSnapshot ? this.hooks.conditions.slowDirectoryMs : 0
+    this.#hasNamedSnapshot = false
+    if (delayMs > 0) return this.later(delayMs, nothing).then(() => this.syncDirectory(path))
     return this.sync('syncDirectory', path, {
       begin: () => this.disk.changeCount(path),
       done: (upTo) => this.disk.syncNames(path, upTo),

@@ -34,6 +34,7 @@ export const PROFILES = [
   'growth',
   'replacement',
   'addresses',
+  'transfers',
   'touched',
   'cache',
   'space',

@@ -34,6 +34,7 @@ import { checkTouchedFiles } from '../invariants/touched-files.js'
 import { VersionGate } from '../invariants/version-gate.js'
 import { violate } from '../invariants/violate.js'
 import { SimStreams } from '../network/sim-streams.js'
+import { TransferRun } from '../transfers/transfer-run.js'
 import { exactSettle } from '../world/exact-settle.js'
 import { KvMembers } from '../world/kv-members.js'
 import type { Observer } from '../world/observer.js'
@@ -411,10 +412,11 @@ async function violationOf(run: Pick<SwarmRun, 'world' | 'play'>, globals: Globa
 }
 
 /** The profiles that play a script of their own, instead of drawn faults. */
-const SCRIPTED: Partial<Record<Profile, typeof GrowthRun | typeof ReplacementRun | typeof AddressRun>> = {
+const SCRIPTED: Partial<Record<Profile, typeof GrowthRun | typeof ReplacementRun | typeof AddressRun | typeof TransferRun>> = {
   growth: GrowthRun,
   replacement: ReplacementRun,
   addresses: AddressRun,
+  transfers: TransferRun,
 }
 
 /** Runs one seed to its end. Violations are returned in the report, never thrown. */

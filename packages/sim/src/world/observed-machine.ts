@@ -102,6 +102,12 @@ export class ObservedMachine {
         coverage.hit('state shared')
         for (const notify of observers.stateShared) notify(life, moment.commandIndex, moment.fingerprint)
       }
+      const close = shared.close.bind(shared)
+      life.sharedStates++
+      shared.close = () => {
+        life.sharedStates--
+        close()
+      }
       return shared
     }
     const receive = async (index: LogIndex): Promise<IncomingState> => {

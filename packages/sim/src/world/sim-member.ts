@@ -76,6 +76,8 @@ export class Life implements EventOwner {
   appliedIndex = 0
   /** The index up to which the state machine has reported its own files as durable. */
   flushedIndex = 0
+  /** The states that are open for peers. Each pins the engine's files. */
+  sharedStates = 0
   /** The state machine's methods whose promises are pending. */
   readonly pendingCalls = new Set<string>()
   /** The disk incarnations that this member has recorded for its peers. Null during startup. */

@@ -77,6 +77,7 @@ export const GOOD_DISK: DiskConditions = {
   slowAtEnd: false,
   slowReadMs: 0,
   slowSnapshotMs: 0,
+  slowDirectoryMs: 0,
   readErrorRate: 0,
   writeErrorRate: 0,
   syncErrorRate: 0,
