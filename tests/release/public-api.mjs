@@ -1,10 +1,7 @@
 // @ts-check
-/**
- * Describes the public surface of a built checkout. `node tests/release/public-api.mjs CHECKOUT` prints it as the snapshot of a release:
- * one line for each name, with the facts that later releases must keep.
- */
-import { existsSync, readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+/** Describes the public surface of a built checkout: each name, with the facts that later releases must keep. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
 
@@ -19,8 +16,7 @@ export async function publicApi(checkout) {
   const load = (path) => import(pathToFileURL(join(checkout, 'packages', path)).href)
   const { ERROR_FAMILIES } = await load('raft/dist/index.js')
   const { FLAG_NAMES } = await load('server/dist/index.js')
-  // Up to 0.8.0, the commands were part of the package `balsa`.
-  const { main } = await load(existsSync(join(checkout, 'packages/cli')) ? 'cli/dist/main.js' : 'balsa/dist/cli/main.js')
+  const { main } = await load('cli/dist/main.js')
   return new Map([
     ...exportsOf(checkout),
     ...Object.entries(ERROR_FAMILIES).map(([code, family]) => /** @type {Item} */ ([`error ${code}`, [family]])),
@@ -121,8 +117,4 @@ function protocolOf(proto) {
         ? [/** @type {Item} */ ([`message ${value.name}`, fields.map(({ number, name, kind }) => `${number}=${name}:${kind}`)])]
         : []
     })
-}
-
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  for (const [name, facts] of await publicApi(resolve(process.argv[2] ?? '.'))) console.log([`${name} |`, ...facts].join(' '))
 }
