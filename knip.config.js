@@ -50,7 +50,6 @@ export default {
         'tests/process/takeover-worker.mjs',
         'bench/load/app-calls.mjs',
         'bench/load/job-app.mjs',
-        'bench/load/replicated-app.mjs',
         'bench/load/{replica-member,single-app}.mjs',
         'bench/*.{ts,mjs}',
         'tests/**/*.test.{ts,mjs}',

@@ -6,21 +6,7 @@
 import { readdirSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join } from 'node:path'
-import { joinModules } from './join-modules.mjs'
 import { build, root, run } from './processes.mjs'
-
-/** The benchmarks that run a member in-process. They are bundled into one file, as `balsad` is, because V8 optimizes that differently. */
-const JOINED = new Set(['store'])
-
-/** @param {string} name */
-async function programOf(name) {
-  const source = join(root, 'bench', `${name}.mjs`)
-  if (!JOINED.has(name)) return source
-  // Put the bundle at the same directory depth as the sources, which find the repository by a relative path.
-  const joined = join(root, '.bench', `${name}.mjs`)
-  await joinModules(source, joined)
-  return joined
-}
 
 const names = readdirSync(join(root, 'bench'))
   .filter((name) => name.endsWith('.mjs'))
@@ -45,7 +31,7 @@ console.log(`Node ${process.version}, ${cpus().length} cores (${cpus()[0]?.model
 let failed = 0
 for (const name of wanted.length > 0 ? wanted : names) {
   console.log('')
-  const { exitCode } = await run([process.execPath, await programOf(name), ...options], { show: true, deadlineMs: 3_600_000 })
+  const { exitCode } = await run([process.execPath, join(root, 'bench', `${name}.mjs`), ...options], { show: true, deadlineMs: 3_600_000 })
   if (exitCode !== 0) failed++
 }
 process.exitCode = failed === 0 ? 0 : 1

@@ -20,7 +20,7 @@ export interface Finding {
   readonly message: string
 }
 
-const SKIPPED_FOLDERS = new Set(['node_modules', 'dist', 'coverage', '.git', '.demo', '.bench'])
+const SKIPPED_FOLDERS = new Set(['node_modules', 'dist', 'coverage', '.git', '.demo'])
 const TEXT_FILE = /\.(ts|mts|mjs|js|json|md|txt|yml|yaml|sh|html|css|proto)$|(^|\/)(LICENSE|\.gitignore|\.editorconfig|\.npmrc|\.ci\/run)$/
 const CODE_FILE = /\.(ts|mts|mjs|js)$/
 
