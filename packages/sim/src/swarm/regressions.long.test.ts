@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { REGRESSIONS } from './regressions.js'
+import { REGRESSIONS } from './regressions.test-support.js'
 import { runSeed } from './run-seed.js'
 
 /** The maximum number of seeds to try until a regression's coverage points are reached. Code changes alter what a single seed does. */
