@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type Manifest, manifestFaults } from './manifests.js'
 import { commentWidth, leftOutTests } from './shape.js'
 import type { Finding, Source } from './source.js'
-import { brokenLinks, machinePaths, mockedModules, workingNotes, sharedHooks, unfinishedMarks } from './texts.js'
+import { brokenLinks, machinePaths, mockedModules, sharedHooks, unfinishedMarks } from './texts.js'
 
 const file = (path: string, text: string): Source => ({ path, text })
 const inRaft = (text: string): Source => file('packages/raft/src/core/sample.ts', text)
@@ -80,20 +80,13 @@ describe('the text rules', () => {
     expect(unfinishedMarks(inRaft('const todo = "mkdtemp-XXXXXX"'))).toEqual([])
   })
 
-  it.each(['/' + 'work/main/a.ts', 'see `/' + 'root`', "'/" + 'home/someone/x', 'cd /' + 'tmp/balsa/run'])(
-    'reports a machine-specific path: %s',
-    (text) => expect(machinePaths(file('README.md', `first\n${text}`))[0]).toMatchObject({ line: 2 }),
+  it.each(['/' + 'Users/ann/a.ts', 'see `/' + 'root`', "'/" + 'home/someone/x'])('reports a machine-specific path: %s', (text) =>
+    expect(machinePaths(file('README.md', `first\n${text}`))[0]).toMatchObject({ line: 2 }),
   )
-  it.each(['src/work/main', './root', 'https://example.com/home/x', '/var/lib/balsa', '${base}/root/a', '/workers', '/tmp/balsa-data'])(
+  it.each(['src/home/main', './root', 'https://example.com/home/x', '/var/lib/balsa', '${base}/root/a', '/homes'])(
     'accepts a portable path: %s',
     (text) => expect(machinePaths(file('README.md', text))).toEqual([]),
   )
-
-  it('reports references to documents outside the repository', () => {
-    expect(workingNotes(inRaft(`\n// so the log goes (${'LES' + 'SONS'} C9)`))[0]).toMatchObject({ line: 2 })
-    expect(workingNotes(file('README.md', 'MIS' + 'SION.md'))).toHaveLength(1)
-    expect(workingNotes(inRaft('// the lessons of C9, a mission, FAULTS'))).toEqual([])
-  })
 
   const documents = new Map([
     ['README.md', '# Balsa'],

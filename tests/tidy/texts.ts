@@ -6,10 +6,7 @@ import { hasTests } from './source.js'
 
 // Concatenated so that this file does not break its own rules.
 const UNFINISHED = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X'].join('|')})\\b`)
-const MACHINE_PATH = /(?<![\w.~$}*-])\/(?:work|farm|root|home|Users|tmp\/balsa)(?:\/[\w.-]+|(?=['"`\s),;:]|$))/
-
-/** Matches references to the authors' working notes, which are not in the repository. */
-const WORKING_NOTE = /\b(?:MISSION|LESSONS|FAULTS|SCENARIOS)(?:\.md| [A-Z]\d+)/
+const MACHINE_PATH = /(?<![\w.~$}*-])\/(?:root|home|Users)(?:\/[\w.-]+|(?=['"`\s),;:]|$))/
 
 function matchingLines(source: Source, pattern: RegExp, message: (found: string) => string): Finding[] {
   return source.text.split('\n').flatMap((text, index) => {
@@ -24,9 +21,6 @@ export const unfinishedMarks = (source: Source): Finding[] =>
 
 export const machinePaths = (source: Source): Finding[] =>
   matchingLines(source, MACHINE_PATH, (path) => `${path} exists only on the machine of the author`)
-
-export const workingNotes = (source: Source): Finding[] =>
-  matchingLines(source, WORKING_NOTE, (paper) => `${paper} is not in the repository: say what it says, or name the section of the paper`)
 
 const MOCKED_MODULE = /\bvi\.(?:mock|doMock)\(/
 

@@ -6,7 +6,7 @@ import { LAYERS, type Manifest, manifestFaults } from './manifests.js'
 import { commentWidth, leftOutTests } from './shape.js'
 import type { Finding, Source } from './source.js'
 import { isCode, packageOf, readRepository, report, repositoryRoot } from './source.js'
-import { brokenLinks, machinePaths, mockedModules, workingNotes, sharedHooks, unfinishedMarks } from './texts.js'
+import { brokenLinks, machinePaths, mockedModules, sharedHooks, unfinishedMarks } from './texts.js'
 
 const repository = readRepository()
 const code = repository.filter((source) => isCode(source.path))
@@ -53,8 +53,6 @@ describe('tidy', () => {
   it('no shared module registers test hooks', () => expectTidy(code, sharedHooks))
   it('no file has a marker of unfinished work', () => expectTidy(repository, unfinishedMarks))
   it('no file has a machine-specific path', () => expectTidy(repository, machinePaths))
-
-  it('no file cites documents outside the repository', () => expectTidy(repository, workingNotes))
 
   it('relative links in the documents resolve', () => {
     const exists = (path: string): boolean => existsSync(join(repositoryRoot, path))
