@@ -1,10 +1,11 @@
 // @ts-check
 /** `npm run check:package` checks the tarball's size, links and install scripts, and runs publint and arethetypeswrong. Needs a build. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, posix } from 'node:path'
-import { gunzipSync } from 'node:zlib'
-import { linkedPaths } from './links.mjs'
+import { dirname, join } from 'node:path'
+import { deadLinks } from './links.mjs'
+import { unlinkSource } from './pack-pages.mjs'
 import { root, run, tool } from './processes.mjs'
 import { packTarball } from '../tests/support/tarball.mjs'
 
@@ -15,29 +16,18 @@ const MAX_UNPACKED_BYTES = 15_000_000
 /** Install scripts are forbidden, because npm would ask users to approve them. Checkouts and git installs build in `postprepare`. */
 const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
 
-/** The contents of the tarball's files, by their paths in the package. @param {string} tarball */
+/** Unpacks the tarball, and returns its folder and the paths of its files. @param {string} tarball */
 function unpack(tarball) {
-  const tar = gunzipSync(readFileSync(tarball))
-  /** @type {Map<string, Buffer>} */
-  const files = new Map()
-  const field = (/** @type {number} */ at, /** @type {number} */ length) => tar.toString('utf8', at, at + length).replaceAll('\0', '')
-  for (let at = 0; tar[at]; ) {
-    const size = Number.parseInt(field(at + 124, 12), 8)
-    const path = posix.join(field(at + 345, 130), field(at, 100))
-    files.set(path.replace('package/', ''), tar.subarray(at + 512, at + 512 + size))
-    at += 512 + Math.ceil(size / 512) * 512
-  }
-  return files
+  execFileSync('tar', ['-xzf', tarball], { cwd: dirname(tarball) })
+  const folder = join(dirname(tarball), 'package')
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((path) => statSync(join(folder, path)).isFile())
+  return { folder, files }
 }
 
-/** @param {string} path */
-const isPage = (path) => path.endsWith('.md')
-
-/** Checks the links between pages. Links to the source need a clone. @param {Map<string, Buffer>} files */
-function checkLinks(files) {
-  for (const page of [...files.keys()].filter(isPage))
-    for (const target of linkedPaths(page, String(files.get(page))).filter(isPage))
-      if (!files.has(target)) fail(`${page} links to ${target}, which the package omits`)
+/** The tarball was packed without npm's scripts, so this first does what `prepack` does. @param {string} folder @param {string[]} files */
+function checkLinks(folder, files) {
+  unlinkSource(folder)
+  for (const link of deadLinks(folder, files)) fail(`the package omits the target of a link: ${link}`)
 }
 
 /** @param {string} problem */
@@ -49,9 +39,9 @@ function fail(problem) {
 const directory = mkdtempSync(join(tmpdir(), 'balsa-package-'))
 try {
   const tarball = await packTarball(directory)
-  const files = unpack(tarball)
-  checkLinks(files)
-  const bytes = [...files.values()].reduce((total, { length }) => total + length, 0)
+  const { folder, files } = unpack(tarball)
+  checkLinks(folder, files)
+  const bytes = files.reduce((total, path) => total + statSync(join(folder, path)).size, 0)
   if (bytes > MAX_UNPACKED_BYTES) fail(`the package unpacks to ${bytes} bytes, and the limit is ${MAX_UNPACKED_BYTES}`)
   const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   for (const name of INSTALL_SCRIPTS) if (name in scripts) fail(`the manifest has a ${name} script`)

@@ -1,6 +1,7 @@
 // @ts-check
 /** Finds the relative links of Markdown pages. */
-import { posix } from 'node:path'
+import { existsSync, readFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
 
 const LINK = /(?<!`)!?\[(?:[^\]\\]|\\.)*\]\(\s*<?([^)\s>]+)>?(?:\s+"[^"]*")?\s*\)|^\s{0,3}\[[^\]]+\]:\s*<?([^\s>]+)>?/g
 
@@ -18,8 +19,26 @@ export const relativeLinks = (text) =>
     .filter(({ link }) => !/^[a-z][a-z+.-]*:/i.test(link))
     .map(({ link, line }) => ({ link: decodeURI(link), line }))
 
-/** The files and folders that a page links to, as paths from the root. @param {string} page @param {string} text */
-export const linkedPaths = (page, text) =>
-  relativeLinks(text)
-    .filter(({ link }) => !link.startsWith('#'))
-    .map(({ link }) => posix.join(posix.dirname(page), link.replace(/\/?(#.*)?$/, '')))
+/** @param {string} page @param {string} link */
+const pathOf = (page, link) => posix.join(posix.dirname(page), link.replace(/\/?(#.*)?$/, ''))
+
+/** The links of the pages among `files` whose targets do not exist. @param {string} folder @param {readonly string[]} files */
+export const deadLinks = (folder, files) =>
+  files
+    .filter((file) => file.endsWith('.md'))
+    .flatMap((page) =>
+      relativeLinks(readFileSync(join(folder, page), 'utf8'))
+        .filter(({ link }) => !existsSync(join(folder, pathOf(page, link))))
+        .map(({ link, line }) => `${page}:${line}: ${link}`),
+    )
+
+/**
+ * Replaces each selected link by its path from the root, which follows the link's text unless that only names the file.
+ * @param {string} page @param {string} text @param {(path: string) => boolean} selects
+ */
+export const withLinksAsPaths = (page, text, selects) =>
+  text.replace(/\[([^[\]]*)\]\(([^)\s:]+)\)/g, (whole, label, link) => {
+    const path = pathOf(page, link)
+    if (!selects(path)) return whole
+    return path.endsWith(label.replaceAll('`', '')) && /[./]/.test(label) ? `\`${path}\`` : `${label} (\`${path}\`)`
+  })

@@ -5,13 +5,14 @@
  */
 import { cpSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { EXTRAS, unlinkSource } from './pack-pages.mjs'
 import { root } from './processes.mjs'
 
 const BALSA = 'packages/balsa'
-const EXTRAS = ['packages/proto/proto', 'deploy', 'docs', 'examples', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md']
 
 for (const path of EXTRAS) rmSync(join(root, BALSA, path.replace(/\/.*/, '')), { recursive: true, force: true })
 if (process.argv[2] === 'add') {
   const filter = (/** @type {string} */ path) => basename(path) !== '.env'
   for (const path of EXTRAS) cpSync(join(root, path), join(root, BALSA, path), { recursive: true, filter })
+  unlinkSource(join(root, BALSA))
 }

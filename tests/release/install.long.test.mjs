@@ -10,6 +10,7 @@ import { after, before, test } from 'node:test'
 import { execute, succeed } from '../compat/checks.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { pickPort } from '../support/ports.mjs'
+import { deadLinks } from '../../scripts/links.mjs'
 import { root, signalGroup, tool } from '../../scripts/processes.mjs'
 
 // Remove npm's variables. Under `npm test` they would point nested npm commands at this checkout.
@@ -111,6 +112,13 @@ for (const [name, source] of Object.entries({ tarball, git: `git+file://${clone}
     await checkDevCluster(t, cwd)
   })
 }
+
+test('the tarball has no dead link, and packing leaves the clone unchanged', async () => {
+  await succeed(['tar', '-xzf', tarball], { cwd: folder })
+  const unpacked = join(folder, 'package')
+  assert.deepEqual(deadLinks(unpacked, await readdir(unpacked, { recursive: true })), [])
+  assert.equal(await succeed(['git', 'status', '--porcelain', '--untracked-files=no'], { cwd: clone }), '')
+})
 
 test('pnpm add and npm install -g give working installations', async (t) => {
   const cwd = await newApp('pnpm', ['npx', '--yes', 'pnpm@10.18.0', 'add', '--store-dir', join(folder, 'store'), tarball])
