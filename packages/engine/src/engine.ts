@@ -218,6 +218,7 @@ export class Engine extends ReadThrough implements Backend {
 
   #afterBatch(appliedIndex: number, bytesBefore: number): void {
     const { state, checkpointer, reclaimer } = this.#live
+    invariant(appliedIndex >= state.appliedIndex, 'a batch does not end before it began')
     state.appliedIndex = appliedIndex
     reclaimer.wrote(state.tables.changes.bytes - bytesBefore)
     checkpointer.changed()
@@ -250,8 +251,10 @@ export class Engine extends ReadThrough implements Backend {
 
   async flush(): Promise<void> {
     const live = this.#usable()
+    const { appliedIndex } = live.state
     const isDurable = live.checkpointer.request()
     await this.#context.until(() => isDurable() || this.#usable() !== live)
+    invariant(this.#live !== live || this.durableIndex >= appliedIndex, 'a flush ends when its index is durable', { appliedIndex })
   }
 
   /** Reclaims all garbage while writes continue. @throws UNAVAILABLE if the disk has too little free space for the copies. */

@@ -57,6 +57,7 @@ export class Replacement implements BackendReplacement {
   async commit(appliedIndex: number): Promise<void> {
     const state = this.#state
     await this.#writing
+    invariant(this.#status !== 'installing', 'a replacement is committed once')
     state.appliedIndex = appliedIndex
     const cut = state.cut()
     const manifest = await state.prepare(cut, this.#check)

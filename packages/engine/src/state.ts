@@ -1,4 +1,5 @@
 import type { Steps } from '@balsa/machine/internal'
+import { invariant } from '@balsa/raft/internal'
 import { type Context, hasCode } from './context.js'
 import type { Manifest } from './files/manifest.js'
 import { SegmentSet } from './files/segment-set.js'
@@ -82,11 +83,16 @@ export class State {
   async prepare(cut: Cut, check: () => void): Promise<Manifest> {
     await this.writeNodes(cut, check)
     const { appliedIndex, usedBytes, roots } = cut
-    return { generation: this.segments.generation, appliedIndex, usedBytes, roots, segments: await this.segments.sync() }
+    const segments = await this.segments.sync()
+    invariant(appliedIndex >= this.manifest.appliedIndex, 'a checkpoint is not older than the one that it replaces', { appliedIndex })
+    const isListed = (root: Roots[number]): boolean => root === null || segments.some(({ id }) => id === root.segment)
+    invariant(roots.every(isListed), 'a manifest lists the segments of its roots')
+    return { generation: this.segments.generation, appliedIndex, usedBytes, roots, segments }
   }
 
   /** Called once the manifest from `prepare` is durable. */
   checkpointed(manifest: Manifest, { time }: Cut): Promise<void> {
+    invariant(time >= this.manifestTime, 'checkpoints become durable in the order in which they were frozen')
     this.manifest = manifest
     this.manifestTime = time
     this.segments.checkpointed(time)

@@ -5,7 +5,7 @@
  */
 import { bytesEqual } from '@balsa/machine/internal'
 import type { FileHandle, IncomingState, SharedState } from '@balsa/raft'
-import { ByteWriter } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/raft/internal'
 import { type Context, corrupt } from './context.js'
 import { stagedName } from './files/directory.js'
 import { decodeManifest, encodeManifest, MAGIC, MAX_MANIFEST_BYTES, type Manifest, writeManifest } from './files/manifest.js'
@@ -185,6 +185,7 @@ export class IncomingFiles implements IncomingState {
       await this.#context.fileSystem.syncDirectory(this.#context.directory)
       // Keep `abort` from deleting the files: from here on a manifest may refer to them, even if writing it fails.
       this.#paths.length = 0
+      invariant(this.#unsyncedBytes === 0, 'the received segments are durable before a manifest lists them')
       await writeManifest(this.#context, stagedName(this.#generation), manifest)
       this.#status = 'staged'
       this.#onStaged(manifest)

@@ -165,6 +165,7 @@ export class SegmentSet {
   }
 
   #activate(stream: Stream, segment: Segment): Segment {
+    invariant(segment.length % this.context.limits.sectorBytes === 0, 'an append shares no sector with durable bytes')
     segment.finishedAt = Number.POSITIVE_INFINITY
     this.#active[stream] = segment
     return segment
@@ -235,6 +236,7 @@ export class SegmentSet {
   #deleteDead(): void {
     for (const [segment, diedAt] of this.#dead) {
       if ([...this.#pins].some(({ time, lastSegment }) => time < diedAt && segment.id <= lastSegment)) continue
+      invariant(this.#isDiscarded || segment.liveBytes === 0, 'no checkpoint refers to a segment that is deleted', { path: segment.path })
       this.#closeSegment(segment)
     }
   }

@@ -92,6 +92,7 @@ export class Segment implements SegmentInfo {
   }
 
   append(bytes: Uint8Array): void {
+    invariant(this.#isAppendable, 'only an active segment is appended to')
     for (let at = 0; at < bytes.length; ) {
       this.#tail ??= { offset: this.length, memory: this.#buffers.free.pop() ?? new Uint8Array(this.#context.limits.chunkBytes), length: 0 }
       const tail = this.#tail
@@ -145,6 +146,7 @@ export class Segment implements SegmentInfo {
     this.#handle ??= await retry(() => fileSystem.open(this.path, 'create'))
     const handle = this.#handle
     const chunks = this.#sealed.slice(0, CHUNKS_PER_SLICE)
+    invariant(chunks[0]?.offset === this.#writtenLength, 'a segment is written at its end', { path: this.path })
     for (const { offset, memory, length } of chunks) await retry(() => handle.write(offset, memory.subarray(0, length)))
     // Wait for the writes, which the file system may have queued until it has free space. This call also ends the time slice.
     await handle.size()

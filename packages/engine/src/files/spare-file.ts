@@ -8,7 +8,7 @@
  * A manifest is appended only once it is durable as `MANIFEST`, so a newer manifest in a spare file proves that `MANIFEST` is stale.
  */
 import type { FileHandle } from '@balsa/raft'
-import { ByteWriter } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/raft/internal'
 import { type Context, hasCode } from '../context.js'
 import { decodeManifest, type Manifest } from './manifest.js'
 import { u32At } from './pointer.js'
@@ -86,6 +86,7 @@ export class SpareWriter {
   readonly #context: Context
   readonly #generation: number
   #pending = new Map<number, ByteWriter>()
+  #isFlushing = false
 
   constructor(context: Context, generation: number) {
     this.#context = context
@@ -102,13 +103,19 @@ export class SpareWriter {
     this.pendingBytes += bytes.length
   }
 
-  /** Appends the buffered records to their files. Calls must not overlap. */
+  /** Appends the buffered records to their files. */
   async flush(isLive: (segment: number) => boolean): Promise<void> {
+    invariant(!this.#isFlushing, 'spare files are appended to one call at a time')
     const pending = this.#pending
     this.#pending = new Map()
     this.pendingBytes = 0
-    for (const [segment, writer] of pending)
-      if (isLive(segment)) await append(this.#context, spareName(this.#generation, segment), writer.view())
+    this.#isFlushing = true
+    try {
+      for (const [segment, writer] of pending)
+        if (isLive(segment)) await append(this.#context, spareName(this.#generation, segment), writer.view())
+    } finally {
+      this.#isFlushing = false
+    }
   }
 
   /** Never rejects: if the removal fails, the next startup removes the file. */

@@ -5,6 +5,7 @@
  * highest index that may become durable, has reached it. Values may reach the disk earlier, but no manifest refers to them.
  */
 import type { Timer } from '@balsa/raft'
+import { invariant } from '@balsa/raft/internal'
 import { MANIFEST, writeManifest } from '../files/manifest.js'
 import type { Cut, State } from '../state.js'
 
@@ -118,6 +119,7 @@ export class Checkpointer {
     await Promise.resolve()
     const manifest = await this.#state.prepare(cut, () => this.#hooks.check())
     this.#hooks.check()
+    invariant(cut.change > this.#durableChange, 'a checkpoint has changes that are not durable yet')
     await writeManifest(context, MANIFEST, manifest)
     await this.#state.checkpointed(manifest, cut)
     this.#durableChange = cut.change
@@ -138,6 +140,7 @@ export class Checkpointer {
 
   /** Writes a final checkpoint of the newest version that may become durable. Call it after `stop`. */
   async writeLast(): Promise<void> {
+    invariant(this.#isStopped && this.#running === null, 'no other checkpoint can overwrite the last one')
     this.#cut()
     this.#hooks.check()
     const cut = this.#takeAllowed()

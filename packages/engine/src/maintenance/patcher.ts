@@ -8,7 +8,7 @@
  * however far the peer has advanced. A torn write leaves damage, which the next attempt finds again.
  */
 import { type ByteString, type Steps, type Table, TABLES } from '@balsa/machine/internal'
-import { ByteReader, ByteWriter, type StateDamage, type StatePatcher } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, invariant, type StateDamage, type StatePatcher } from '@balsa/raft/internal'
 import { type EngineFiles, hasCode } from '../context.js'
 import type { Pointer } from '../files/pointer.js'
 import type { State } from '../state.js'
@@ -96,6 +96,7 @@ export class EnginePatcher implements StatePatcher {
 
   async #write(originals: ReadonlyMap<DamagedPlace, Uint8Array>): Promise<boolean> {
     for (const [{ path, pointer }, bytes] of originals) {
+      invariant(bytes.length === pointer.length, 'a patch overwrites only the damaged bytes')
       const handle = await this.#files.fileSystem.open(path, 'readwrite')
       try {
         handle.write(pointer.offset, bytes)

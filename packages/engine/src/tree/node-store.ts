@@ -1,5 +1,5 @@
 import type { Steps } from '@balsa/machine/internal'
-import { ByteWriter } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/raft/internal'
 import { corrupt, type EngineLimits, hasCode } from '../context.js'
 import type { SegmentSet } from '../files/segment-set.js'
 import { Leaf } from './leaf.js'
@@ -122,6 +122,10 @@ export class NodeStore {
       if (link.height > 1) yield* this.write(child)
       else if (!child.isWritten) this.#writeLeaf(child)
     }
+    invariant(
+      branch.children.every(({ isWritten }) => isWritten),
+      'a branch is written after its children',
+    )
     this.#writer.reset()
     writeBranch(this.#writer, branch)
     const pointer = this.segments.appendTwice('nodes', this.#writer.view())

@@ -2,7 +2,7 @@ import * as fs from 'node:fs'
 import { constants } from 'node:os'
 import { basename, dirname } from 'node:path'
 import { BalsaError, type FileHandle, type FileSystem } from '@balsa/raft'
-import { codeOf, FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock } from '@balsa/raft/internal'
+import { codeOf, FAILED_READ, invariant, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock } from '@balsa/raft/internal'
 import { denialError, isDenial, isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, handleCalls, isDirectory, isFile, POOL_CALLS } from './file-calls.js'
 import { FsyncPolicy } from './fsync-policy.js'
@@ -71,6 +71,9 @@ interface Shared {
   readonly beforeChange: System['beforeChange']
 }
 
+/** Node.js accepts some other values: it writes at the file's current position for -1, and truncates to nothing for a negative size. */
+const isOffset = (value: number): boolean => Number.isSafeInteger(value) && value >= 0
+
 class NodeFileHandle implements FileHandle {
   readonly path: string
   readonly #descriptor: number
@@ -130,6 +133,7 @@ class NodeFileHandle implements FileHandle {
 
   write(position: number, data: Uint8Array): void {
     const descriptor = this.#open()
+    invariant(isOffset(position), 'a write has a position')
     this.#beforeChange?.()
     this.#unsyncedBytes += data.length
     try {
@@ -160,6 +164,7 @@ class NodeFileHandle implements FileHandle {
 
   async truncate(size: number): Promise<void> {
     const descriptor = this.#open()
+    invariant(isOffset(size), 'a truncation has a size')
     this.#beforeChange?.()
     await attempt('truncate', this.path, () => this.#calls.ftruncate(descriptor, size))
   }

@@ -5,7 +5,7 @@
  * covers a first upgrade, an interrupted conversion, and a second upgrade after a rollback. A conversion never changes the LMDB file.
  */
 import { Engine, type EngineFiles, type EngineOptions, quarantineFiles, StoredState } from '@balsa/engine/internal'
-import { isDamage } from '@balsa/raft/internal'
+import { invariant, isDamage } from '@balsa/raft/internal'
 import type { DiskBackendOptions } from '../storage/disk-options.js'
 import { LmdbDirectory } from './lmdb/lmdb-directory.js'
 import { LmdbReader } from './lmdb/lmdb-reader.js'
@@ -60,6 +60,7 @@ export async function openConverted(
     onVerified?.({ ...contents, ms: performance.now() - startMs, occasion: 'start' })
     engine = await openEmptied(options)
     await reader.copyTo(engine, (bytes, totalBytes) => onConverting?.(VERIFY_SHARE + ((1 - VERIFY_SHARE) * bytes) / (totalBytes + 1)))
+    invariant(engine.durableIndex === reader.appliedIndex, 'a conversion ends when the whole state is durable')
     onConverting?.(1)
     return engine
   } catch (error) {
