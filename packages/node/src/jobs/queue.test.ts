@@ -104,13 +104,25 @@ describe('a failing job', () => {
     await store.advance(1)
     const dead: JobInfo<unknown>[] = []
     for await (const job of queue.dead()) dead.push(job)
-    expect(dead).toMatchObject([{ id, state: 'dead', data: { n: 1 }, failures: 3, error: expect.stringContaining('queue.slow.test.ts') }])
+    expect(dead).toMatchObject([{ id, state: 'dead', data: { n: 1 }, failures: 3, error: expect.stringContaining('queue.test.ts') }])
     expect(await queue.counts()).toEqual({ waiting: 0, running: 0, dead: 1, workers: 1, oldestMs: 0 })
     isBroken = false
     expect([await queue.retry(id), await queue.retry(id)]).toEqual([true, false])
     await store.advance()
     expect({ attempts, errors }).toEqual({ attempts: [1, 2, 3, 1], errors: [id, id, id] })
     expect(await keys()).toEqual([])
+  })
+
+  it('by default a job runs five times, and each retry waits twice as long as the last', async () => {
+    const queue = store.queue('q')
+    queue.work(() => Promise.reject(new Error('no route')), QUIET)
+    const { id } = await queue.add(1)
+    await store.advance()
+    for (const [failures, dueMs] of [1000, 3000, 7000, 15_000].entries()) {
+      expect(await queue.get(id)).toMatchObject({ state: 'waiting', failures: failures + 1, atMs: START_MS + dueMs })
+      await store.advance(1000 * 2 ** failures)
+    }
+    expect(await queue.get(id)).toMatchObject({ state: 'dead', failures: 5 })
   })
 
   it('a job times out even if its handler ignores the signal, and cannot commit afterwards', async () => {
