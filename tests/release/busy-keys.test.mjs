@@ -44,6 +44,16 @@ for (const { name } of matrix) {
   })
 }
 
+for (const hopeless of ['1', '2']) {
+  test(`busy key: beside ${hopeless} of the processes whose update cannot win, another's updates succeed`, (t) => {
+    const program = join(root, 'tests/release/workloads/measure-hopeless.mjs')
+    const printed = execFileSync(process.execPath, [...V8_FLAGS, program, root, seed, hopeless], { encoding: 'utf8' })
+    t.diagnostic(printed.trim())
+    const { failed, medianMs } = JSON.parse(printed)
+    assert.deepEqual({ failed, isPrompt: medianMs < 1000 }, { failed: 0, isPrompt: true }, details('cannot win', printed))
+  })
+}
+
 for (const { name } of TWO_LOOPS) {
   test(`${name}: together they keep ${MIN_SHARE_OF_RATE} of the rate of 0.8.0, where one starves`, (t) => {
     const [ours, theirs] = [current[name], released[name]]

@@ -146,7 +146,8 @@ it('an update reserves its key however often it has lost', async () => {
   }
   await cluster.run(far.json.update('k', losingTenTimes))
   await stop()
-  expect(attempts).toBe(11)
+  // It may have to sit out one rest of the key.
+  expect(attempts).toBeLessThan(16)
 })
 
 it('a single race reserves nothing', async () => {

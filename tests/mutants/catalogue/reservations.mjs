@@ -25,7 +25,8 @@ export const reservations = [
     title: 'the reservation of a dead holder never ends',
     patches: [
       [TABLE, 'reservation.untilMs <= nowMs', 'false'],
-      [TABLE, 'MAX_RESERVATION_MS), () => this.#end(reservation))', 'MAX_RESERVATION_MS), () => undefined)'],
+      [TABLE, 'reservation.restUntilMs <= nowMs', 'false'],
+      [TABLE, 'MAX_RESERVATION_MS), () => runOut(reservation))', 'MAX_RESERVATION_MS), () => undefined)'],
     ],
     swarm: ['updates'],
   },
@@ -88,5 +89,11 @@ export const reservations = [
     title: 'an update waits for a reservation until its deadline',
     patches: [[ROUND, 'patienceMs >= MAX_RESERVATION_MS', 'true']],
     tests: OF_CLUSTER,
+  },
+  {
+    key: 'RV14',
+    title: 'an update that cannot win reserves its key again at once',
+    patches: [[TABLE, 'untilMs + (untilMs - startMs)', 'untilMs']],
+    tests: OF_MEMBER,
   },
 ]

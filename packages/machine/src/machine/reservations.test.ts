@@ -102,6 +102,17 @@ it('a holder that loses again gets no more time', async () => {
   expect([await clock.settled(ann.waitMs()), ann.isBlocked()]).toEqual([40, false])
 })
 
+it('after a reservation has run out, its key takes none for equally long', async () => {
+  const { clock, ann, bob, cy } = setup()
+  bob.loses()
+  await clock.advanceAsync(199)
+  for (const one of [bob, cy]) one.loses()
+  expect(ann.isBlocked()).toBe(false)
+  await clock.advanceAsync(1)
+  bob.loses()
+  expect(ann.isBlocked()).toBe(true)
+})
+
 it('reservations end within the limit, whatever they ask for and however many there are', async () => {
   const { clock, ann, bob, cy } = setup()
   bob.loses(['k'], 3_600_000)
@@ -126,7 +137,7 @@ it('the table is bounded in entries and in bytes, and has space again when reser
   const { clock, table, bob } = setup()
   for (let at = 0; at < MAX_RESERVATIONS + 10; at++) bob.loses([`${at}`])
   expect(table.size).toBe(MAX_RESERVATIONS)
-  await clock.advanceAsync(100)
+  await clock.advanceAsync(200)
   const keyBytes = 8000
   for (let at = 0; at < 200; at++) bob.loses([`${at}`.padEnd(keyBytes)])
   expect(table.size).toBeGreaterThan(100)

@@ -6,6 +6,9 @@
  * records the reservation. Ann's member now holds the read with which her next update begins. Bob reads again, and his write wins. That
  * ends the reservation, and Ann's read returns his value. Had Bob died instead, she would have waited until his time was up.
  *
+ * Bob may also be unable to win, because plain writes ignore his reservation. If he reserved again at once, Ann would wait nearly all the
+ * time. So when a reservation runs out, its keys *rest*: they take no new one, from any session, for as long as it held them.
+ *
  * Reservations are advice: only a write's condition decides its result. They are no part of the replicated state, so no result, state hash
  * or snapshot depends on them, and a member that loses them costs Bob one more attempt. They last in cluster time, so a new leader knows
  * the current ones, and a member that replays its log does not revive old ones.
@@ -31,8 +34,12 @@ interface Reservation {
   readonly session: number
   readonly keys: readonly ByteString[]
   readonly bytes: number
-  /** In cluster time. */
+  /** In cluster time, like `restUntilMs`. */
   readonly untilMs: number
+  /** Unless its holder wins, it stays in the table until then. */
+  readonly restUntilMs: number
+  /** Set by cluster time or by the timer of a waiting read, whichever comes first. */
+  hasRunOut: boolean
   /** Exists once a read waits. */
   waiting: { readonly ended: Promise<void>; release(): void } | null
 }
@@ -68,9 +75,10 @@ export class Reservations {
     const keys = request.keys.filter((key) => this.#ports.mayWrite(command.user, key)).map((key) => keyToString(key))
     const queue = this.#on(keys, timeMs)
     // A holder that loses again, say to a plain write, keeps its position and gets no more time.
-    if (keys.length === 0 || queue.some((reservation) => reservation.session === session)) return
+    if (keys.length === 0 || queue.some((reservation) => reservation.session === session || reservation.hasRunOut)) return
     const startMs = Math.max(timeMs, ...queue.map(({ untilMs }) => untilMs))
-    this.#add(session, keys, Math.min(startMs + request.durationMs, timeMs + MAX_RESERVATION_MS))
+    const untilMs = Math.min(startMs + request.durationMs, timeMs + MAX_RESERVATION_MS)
+    this.#add({ session, keys, untilMs, restUntilMs: untilMs + (untilMs - startMs) })
   }
 
   /** Whether a round of this session that begins with `query` must yield to another session. */
@@ -98,23 +106,26 @@ export class Reservations {
 
   #ahead(query: KvQuery, session: number): Reservation[] {
     if (this.#table.size === 0) return []
-    const queue = this.#on(keysOf(query), this.#ports.clusterTimeMs())
+    const queue = this.#on(keysOf(query), this.#ports.clusterTimeMs()).filter(({ hasRunOut }) => !hasRunOut)
     const position = queue.findIndex((reservation) => reservation.session === session)
     return position < 0 ? queue : queue.slice(0, position)
   }
 
-  /** Returns the reservations of any of these keys, oldest first. Also drops all that have expired. */
+  /** Returns the reservations of any of these keys, oldest first. Also brings the whole table up to `nowMs`. */
   #on(keys: readonly ByteString[], nowMs: number): Reservation[] {
-    for (const reservation of this.#table) if (reservation.untilMs <= nowMs) this.#end(reservation)
+    for (const reservation of this.#table) {
+      if (reservation.restUntilMs <= nowMs) this.#end(reservation)
+      else if (reservation.untilMs <= nowMs) runOut(reservation)
+    }
     const wanted = new Set(keys)
     return [...this.#table].filter((reservation) => reservation.keys.some((key) => wanted.has(key)))
   }
 
-  #add(session: number, keys: readonly ByteString[], untilMs: number): void {
-    const bytes = keys.reduce((sum, key) => sum + key.length + KEY_OVERHEAD_BYTES, 0)
+  #add(granted: Pick<Reservation, 'session' | 'keys' | 'untilMs' | 'restUntilMs'>): void {
+    const bytes = granted.keys.reduce((sum, key) => sum + key.length + KEY_OVERHEAD_BYTES, 0)
     if (this.#table.size >= MAX_RESERVATIONS || this.#bytes + bytes > MAX_RESERVED_BYTES) return
     this.#bytes += bytes
-    this.#table.add({ session, keys, bytes, untilMs, waiting: null })
+    this.#table.add({ ...granted, bytes, hasRunOut: false, waiting: null })
   }
 
   #end(reservation: Reservation): void {
@@ -126,7 +137,7 @@ export class Reservations {
   #whenEnded(reservation: Reservation): Promise<void> {
     if (reservation.waiting !== null) return reservation.waiting.ended
     const { clock, clusterTimeMs } = this.#ports
-    const timer = clock.setTimer(Math.min(reservation.untilMs - clusterTimeMs(), MAX_RESERVATION_MS), () => this.#end(reservation))
+    const timer = clock.setTimer(Math.min(reservation.untilMs - clusterTimeMs(), MAX_RESERVATION_MS), () => runOut(reservation))
     let resolve = (): void => undefined
     const ended = new Promise<void>((given) => (resolve = given))
     const release = (): void => {
@@ -136,6 +147,11 @@ export class Reservations {
     reservation.waiting = { ended, release }
     return ended
   }
+}
+
+function runOut(reservation: Reservation): void {
+  reservation.hasRunOut = true
+  reservation.waiting?.release()
 }
 
 /** A round reads one key with a get, and several with a transaction. */
