@@ -3,10 +3,11 @@ import { LocalStore } from './local-store.test-support.js'
 import { createMemberMetrics } from '../../base/metrics/member-metrics.js'
 import { etcdMetrics } from './metrics.js'
 
+const figures = { pendingProposals: 1, failedProposals: 2, leaderChanges: 3, watchers: 4 }
+
 it("exports the metrics that etcd's alerts use, under etcd's names", async () => {
   const store = new LocalStore()
   await store.execute({ type: 'put', stamp: null, key: Uint8Array.of(1), value: Uint8Array.of(2, 3) })
-  const figures = { pendingProposals: 1, failedProposals: 2, leaderChanges: 3, watchers: 4 }
   const text = (leaderId: number | null) =>
     etcdMetrics({
       ...figures,
@@ -28,3 +29,26 @@ it("exports the metrics that etcd's alerts use, under etcd's names", async () =>
   expect(text(null)).toContain('etcd_server_has_leader 0\n')
   for (const line of lines) expect(line).toMatch(/^(?:# (?:HELP|TYPE) \w+ .+|\w+(?:\{(?:,?\w+="[\w.+]+")+\})? \d+|)$/)
 })
+
+it.each([
+  { quotaBytes: 256, usedBytes: 150, percent: 59 },
+  { quotaBytes: 256, usedBytes: 250, percent: 98 },
+  { quotaBytes: Number.POSITIVE_INFINITY, usedBytes: 150, percent: 75 },
+])(
+  "gives etcd's alert on low space the share at which writes are refused, with 300 in files (%o)",
+  ({ quotaBytes, usedBytes, percent }) => {
+    const store = new LocalStore()
+    const text = etcdMetrics({
+      ...figures,
+      quotaBytes,
+      diskFreeBytes: 100,
+      metrics: createMemberMetrics(),
+      status: store.status(),
+      stats: store.machine.query({ type: 'stats' }),
+      disk: { usedBytes, totalBytes: 300 },
+    })
+    const valueOf = (name: string): number => Number(new RegExp(`^${name} (\\d+)`, 'm').exec(text)?.[1])
+    expect(Math.round((100 * valueOf('etcd_mvcc_db_total_size_in_bytes')) / valueOf('etcd_server_quota_backend_bytes'))).toBe(percent)
+    expect(valueOf('balsa_data_file_bytes')).toBe(300)
+  },
+)

@@ -50,7 +50,10 @@ export function etcdMetrics(figures: EtcdFigures): string {
   const { usedBytes, totalBytes = usedBytes } = disk
   const isLearner = members.some(({ id, role }) => id === memberId && role === 'learner')
   // Without a quota, the reported limit is the data file's size plus the free disk space, so that low-space alerts still fire.
-  const limitBytes = Number.isFinite(quotaBytes) ? quotaBytes : totalBytes + (diskFreeBytes ?? Infinity)
+  // A quota ignores garbage in the data files. etcd's alerts compare the size with the quota, so the size then ignores it too.
+  const [sizeBytes, limitBytes] = Number.isFinite(quotaBytes)
+    ? [usedBytes, quotaBytes]
+    : [totalBytes, totalBytes + (diskFreeBytes ?? Infinity)]
   const rows: readonly Row[] = [
     ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', Number(leaderId !== null)],
     ['etcd_server_is_leader', 'gauge', 'Whether this member leads.', Number(leaderId === memberId)],
@@ -65,8 +68,9 @@ export function etcdMetrics(figures: EtcdFigures): string {
     ['etcd_cluster_version', 'gauge', 'Version of the API.', 1, `cluster_version="${ETCD_API_VERSION.replace(/\.\d+$/, '')}"`],
     ['etcd_server_quota_backend_bytes', 'gauge', 'The quota, or without one the data file plus the free disk space.', limitBytes],
     ['process_cpu_seconds_total', 'counter', 'CPU time since the start.', metrics.cpu.get({})],
-    ['etcd_mvcc_db_total_size_in_bytes', 'gauge', 'Bytes of the data file, free pages included.', totalBytes],
+    ['etcd_mvcc_db_total_size_in_bytes', 'gauge', 'Bytes that count towards the quota, or without one those of the data file.', sizeBytes],
     ['etcd_mvcc_db_total_size_in_use_in_bytes', 'gauge', 'Bytes in use in the data file, pending writes included.', usedBytes],
+    ['balsa_data_file_bytes', 'gauge', 'Bytes of the data file, garbage included.', totalBytes],
     ['etcd_debugging_mvcc_keys_total', 'gauge', 'Keys.', stats.keys],
     ['etcd_debugging_mvcc_current_revision', 'gauge', 'Revision of the store.', stats.revision],
     ['etcd_debugging_mvcc_compact_revision', 'gauge', 'Newest compacted revision.', stats.compactedRevision],
