@@ -15,7 +15,9 @@ import { root } from '../../scripts/processes.mjs'
 import { codeOf } from '../docs/blocks.mjs'
 
 const directory = mkdtempSync(join(tmpdir(), 'balsa-backup-'))
-const cluster = await LocalCluster.start({ directory, size: 1, flags: ['--quota-backend-bytes', '8000000'] })
+// With a retention, the history does not give way to the quota.
+const flags = ['--quota-backend-bytes', '8000000', '--auto-compaction-retention', '1h']
+const cluster = await LocalCluster.start({ directory, size: 1, flags })
 const member = cluster.member('n1')
 const initialCluster = ['--initial-cluster', `n1=http://127.0.0.1:${member.peerPort}`]
 const lines =

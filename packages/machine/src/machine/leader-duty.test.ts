@@ -5,9 +5,9 @@ import { decodeCommand } from '../model/command.js'
 import { DrivenMachine, put } from './driven-machine.test-support.js'
 import { LeaderDuty, type LeaderDutyOptions } from './leader-duty.js'
 
-function member(peers: (number | null)[], options: Partial<LeaderDutyOptions> = {}, maxClusterVersion = 2) {
+function member(peers: (number | null)[], options: Partial<LeaderDutyOptions> = {}, maxClusterVersion = 2, persistent = true) {
   const clock = new ManualClock()
-  const machine = new DrivenMachine({ clock, maxClusterVersion, backend: new MemoryBackend({ persistent: true }) })
+  const machine = new DrivenMachine({ clock, maxClusterVersion, backend: new MemoryBackend({ persistent }) })
   const logger = { info: vi.fn(), warn: vi.fn() }
   const duty = new LeaderDuty({ clock, machine, logger, random: new SeededRandom(1), peerVersions: () => peers, ...options })
   const replica = { role: 'leader', term: 1, leaderId: 1, propose: vi.fn(async (command: Uint8Array) => machine.run(command)) }
@@ -78,4 +78,34 @@ it("applies the leader's history size limit on every member, and logs when the l
     { compactedRevision: stats.compactedRevision, maxHistoryBytes: 100_000 },
     expect.stringContaining('--max-history-bytes'),
   )
+})
+
+const QUOTA_BYTES = 1_000_000
+
+/** Stores `keyBytes` that never change, and then overwrites one key with twice the quota in all. */
+async function churnUnderQuota(keyBytes: number, options: Partial<LeaderDutyOptions> = {}, persistent = true) {
+  const { clock, machine, duty, replica, logger } = member([], { quotaBytes: QUOTA_BYTES, ...options }, 2, persistent)
+  duty.start(replica)
+  for (let at = 0; at < keyBytes / 10_000; at++) machine.run(put(`fixed/${at}`, 'x'.repeat(10_000)))
+  let peakBytes = 0
+  for (let at = 0; at < 200; at++) {
+    machine.run(put('job', 'x'.repeat(10_000)))
+    peakBytes = Math.max(peakBytes, machine.usedBytes)
+    await clock.advanceAsync(100)
+  }
+  const warnings = logger.warn.mock.calls.map(([, message]) => String(message))
+  return { exceedsQuota: peakBytes > QUOTA_BYTES, hasCompacted: machine.history.compactedRevision > 0, warnings }
+}
+
+it.each([{ persistent: true }, { persistent: false }])('gives up history before it exceeds the quota (%o)', async ({ persistent }) => {
+  const warnings = [expect.stringContaining('--quota-backend-bytes')]
+  expect(await churnUnderQuota(500_000, {}, persistent)).toEqual({ exceedsQuota: false, hasCompacted: true, warnings })
+})
+
+it.each([
+  { keyBytes: 500_000, options: { hasAutoCompaction: true } },
+  { keyBytes: 500_000, options: { maxHistoryBytes: 10 * QUOTA_BYTES } },
+  { keyBytes: 1_100_000, options: {} },
+])('keeps history that was asked for, or whose loss would not help (%o)', async ({ keyBytes, options }) => {
+  expect(await churnUnderQuota(keyBytes, options)).toEqual({ exceedsQuota: true, hasCompacted: false, warnings: [] })
 })

@@ -4,7 +4,7 @@ import { hasRule, messageOf } from '@balsa/raft/internal'
 import { encodeCommand } from '../model/command.js'
 import { DEFAULT_HISTORY_BYTES, MAX_HISTORY_BYTES } from '../model/limits.js'
 import type { KvStateMachine } from './kv-state-machine.js'
-import type { UpkeepReplica } from './maintenance.js'
+import { FREE_SHARE, type UpkeepReplica } from './maintenance.js'
 import { compactionPauseMs, dueCompaction, type RetentionSetting } from './retention.js'
 
 /** The key of the method that applies the retention now. It is a symbol so that it stays out of the public API. */
@@ -21,6 +21,7 @@ export interface LeaderDutyOptions {
    * of the quota if that is less (at least 64 MiB); 64 MiB for a store in memory; no limit with `hasAutoCompaction`.
    */
   readonly maxHistoryBytes?: number | undefined
+  /** Without a configured retention or size limit, the history gives way before the state exceeds this size. */
   readonly quotaBytes?: number | undefined
   /** True if the operator has configured a retention, which replaces the default of 15 minutes and 100,000 revisions. */
   readonly hasAutoCompaction?: boolean | undefined
@@ -39,6 +40,8 @@ const UPGRADE_TICK_MS = 100
 const TICK_MS = 500
 const TIMEOUT_MS = 2000
 const MINUTE_MS = 60_000
+const QUOTA_COMPACTION =
+  'the quota is nearly used up: compacted the history early; raise --quota-backend-bytes (quotaBackendBytes) to keep more'
 
 export const drawEpochId = (random: Random): number => Math.floor(random.next() * 2 ** 26) * 2 ** 26 + Math.floor(random.next() * 2 ** 26)
 
@@ -49,6 +52,21 @@ function historyLimit({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes 
   return Math.max(MAX_HISTORY_BYTES, Math.min(DEFAULT_HISTORY_BYTES, Math.floor(quotaBytes / 4)))
 }
 
+/**
+ * Whether history that nobody has asked to keep must give way to the quota. As on a nearly full disk, it must when it exceeds the room
+ * that is left. That helps only if the keys alone fit.
+ */
+function crowdsQuota({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes = Number.POSITIVE_INFINITY }: LeaderDutyOptions): boolean {
+  if (quotaBytes === Number.POSITIVE_INFINITY || maxHistoryBytes !== undefined || hasAutoCompaction === true) return false
+  const { usedBytes } = machine
+  // Revisions can share bytes on disk, which the history's size counts each time.
+  const historyBytes = Math.min(usedBytes, machine.query({ type: 'stats' }).historyBytes)
+  return historyBytes > Math.max(0, FREE_SHARE * quotaBytes - usedBytes) && usedBytes - historyBytes < quotaBytes
+}
+
+const compact = (replica: LeaderDutyReplica, revision: number): Promise<unknown> =>
+  replica.propose(encodeCommand({ type: 'compact', stamp: null, revision, user: '' }), { timeoutMs: TIMEOUT_MS })
+
 /** Proposes epochs, cluster version upgrades and history compactions. It runs on every member, but proposes only on the leader. */
 export class LeaderDuty {
   readonly #options: LeaderDutyOptions
@@ -58,6 +76,7 @@ export class LeaderDuty {
   #firstCommandVersion = 1
   #hasSeenLeader = false
   #nextCompactionMs = Number.NEGATIVE_INFINITY
+  #loggedRoomAtMs = Number.NEGATIVE_INFINITY
   #loggedVersion: number
   #loggedCut = { atMs: Number.NEGATIVE_INFINITY, revision: 0 }
 
@@ -85,6 +104,8 @@ export class LeaderDuty {
     if (replica.role === 'leader') this.#raiseVersion(replica)
     this.#hasSeenLeader ||= replica.leaderId !== null
     this[COMPACT](replica)
+    // After a failure the next tick tries again. The owner of an unreadable store reports that error.
+    if (replica.role === 'leader') this.#makeRoom(replica).catch(() => undefined)
     this.#log()
   }
 
@@ -130,10 +151,23 @@ export class LeaderDuty {
     this.#nextCompactionMs = clock.now() + compactionPauseMs(autoCompaction)
     // Log only for a configured retention. After a failure, the next compaction covers the same revisions.
     const log = autoCompaction === null ? undefined : logger
-    replica.propose(encodeCommand({ type: 'compact', stamp: null, revision, user: '' }), { timeoutMs: TIMEOUT_MS }).then(
+    compact(replica, revision).then(
       () => log?.info({ revision }, 'old revisions compacted'),
       (error: unknown) => log?.warn({ revision }, `automatic compaction failed; retrying later: ${messageOf(error)}`),
     )
+  }
+
+  /** Compacts the older half of the history if it crowds the quota. */
+  async #makeRoom(replica: LeaderDutyReplica): Promise<void> {
+    const { clock, machine, logger, quotaBytes = 0 } = this.#options
+    const { compactedRevision } = machine.history
+    // Wait while an earlier compaction is still deleting, because the history's size includes what it has not reached.
+    if (!crowdsQuota(this.#options) || compactedRevision >= machine.revision || machine.advanceAtMs === 0) return
+    const revision = compactedRevision + Math.ceil((machine.revision - compactedRevision) / 2)
+    await compact(replica, revision)
+    if (clock.now() - this.#loggedRoomAtMs < MINUTE_MS) return
+    this.#loggedRoomAtMs = clock.now()
+    logger?.warn({ compactedRevision: revision, quotaBytes }, QUOTA_COMPACTION)
   }
 
   #log(): void {

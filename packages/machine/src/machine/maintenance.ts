@@ -32,7 +32,7 @@ const TICK_MS = 500
 /** The polling interval while an expiry is scheduled. */
 const BUSY_TICK_MS = 100
 /** Hysteresis: once the quota is exceeded, usage must fall below this fraction of it before writes are accepted again. */
-const FREE_SHARE = 0.95
+export const FREE_SHARE = 0.95
 const SHORTEST_WAIT_MS = 5
 const TIMEOUT_MS = 2000
 /** The maximum number of `advance` commands that are proposed at once. */

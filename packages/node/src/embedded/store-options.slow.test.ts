@@ -30,7 +30,7 @@ it('enforces the quota, and applies a lower history limit or a retention without
   }
   const outcomeOf = (call: Promise<unknown>) => call.then(() => 'done').catch(({ code }: { code: string }) => code)
   const revisions: number[] = []
-  let store = await open({ quotaBackendBytes: 2 * MIB })
+  let store = await open({ quotaBackendBytes: 2 * MIB, maxHistoryBytes: 64 * MIB })
   const put = async () => revisions.push((await store.put('key', new Uint8Array(MIB / 2))).modRevision)
   await Promise.all(Array.from({ length: 8 }, () => outcomeOf(put())))
   await expect.poll(() => outcomeOf(store.put('other', '')), LONG_WAIT).toBe('NO_SPACE')
@@ -43,4 +43,16 @@ it('enforces the quota, and applies a lower history limit or a retention without
   await store.close()
   store = await open({ autoCompaction: { mode: 'periodic', retentionMs: 1000 } })
   await expect.poll(() => outcomeOf(store.get('other', { revision: modRevision })), LONG_WAIT).toBe('COMPACTED')
+})
+
+it('resumes writes by itself when only its history has exceeded the quota', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'balsa-limits-'))
+  const store = await openStore({ dataDir, deadlineMs: LONG_WAIT.timeout, quotaBackendBytes: 4 * MIB })
+  onTestFinished(() => store.close().then(() => rm(dataDir, { recursive: true })))
+  const put = (key: string, bytes: number) => store.put(key, new Uint8Array(bytes)).then(() => true)
+  for (const key of ['a', 'b']) await put(key, MIB)
+  const { revision } = await store.put('job', '')
+  await Promise.allSettled(Array.from({ length: 12 }, () => put('job', MIB / 2)))
+  await expect.poll(() => store.get('job', { revision }).catch(({ code }: { code: string }) => code), LONG_WAIT).toBe('COMPACTED')
+  await expect.poll(() => put('job', 1), LONG_WAIT).toBe(true)
 })
