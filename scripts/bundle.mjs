@@ -9,8 +9,8 @@
  *     types/                    the declarations, marked as CommonJS so that both kinds of module may import them
  *     NAME-HASH.cjs             the code, which the entry points and balsactl share
  *     balsad.js                 the server in one file, which V8 optimizes better
- *     worker-source.cjs         the code of a member's thread as strings, which survive an application's bundler
- *     member.worker.cjs         runs those strings
+ *     worker-source-HASH.cjs    the code of a member's thread as strings, which survive an application's bundler
+ *     worker-entry-HASH.cjs     runs those strings
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
@@ -19,7 +19,7 @@ import { writeCommonJs } from './bundle/commonjs.mjs'
 import { inlinedLibraries, isExternal } from './bundle/inlined.mjs'
 import { LATE_BUILTINS } from './bundle/late-builtins.mjs'
 import { LATE_CALLS } from './bundle/late-calls.mjs'
-import { SHARED_WORKER, writeWorker } from './bundle/worker.mjs'
+import { sharedWorker, writeWorker } from './bundle/worker.mjs'
 import { joinModules } from './join-modules.mjs'
 import { manifestOf } from './manifest.mjs'
 import { root } from './processes.mjs'
@@ -112,12 +112,13 @@ async function writeLibraries() {
   const compiled = (/** @type {string} */ name) => join(BALSA, `dist/${name}.js`)
   const libraries = await inlinedLibraries()
   const entries = Object.fromEntries(entryPoints().map(({ name, file }) => [name, file]))
+  const worker = writeWorker(join(root, 'packages/node/dist/embedded/member.worker.js'), libraries, BUNDLE)
   const [chunks] = await Promise.all([
     linkEntries(
       {
         input: { ...entries, balsactl: compiled('bin/balsactl') },
         external: isExternal,
-        plugins: [libraries, SHARED_WORKER, LATE_BUILTINS, LATE_CALLS],
+        plugins: [libraries, sharedWorker(worker), LATE_BUILTINS, LATE_CALLS],
       },
       {
         keyv: compiled('keyv'),
@@ -128,7 +129,7 @@ async function writeLibraries() {
         store: join(root, 'packages/server/dist/member/member-parts.js'),
       },
     ),
-    writeWorker(join(root, 'packages/node/dist/embedded/member.worker.js'), libraries, BUNDLE),
+    worker,
   ])
   writeCommonJs(chunks, BUNDLE)
 }

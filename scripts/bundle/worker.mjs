@@ -3,6 +3,7 @@
  * Writes the code of a member's thread. A deploy may delete the package's files under a running member, so the thread gets all its code at
  * its start, as text. It compiles the scripts for etcd's API, the console and WebSockets only when a client port needs them.
  */
+import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
@@ -12,26 +13,31 @@ import { asAscii, requireNoCycle, toCommonJs } from './commonjs.mjs'
 import { isExternal } from './inlined.mjs'
 import { LATE_BUILTINS } from './late-builtins.mjs'
 
-const WORKER_SOURCE = 'worker-source.cjs'
 const COMPILED_LATE = ['./client-endpoint.js', './probe-port.js', './etcd-snapshot.js']
 /** Stands between the literals of two scripts. It cannot occur within one, where each backtick follows a backslash. */
 const SEPARATOR = '`,\n`'
 
-/** Makes the bundle import the file that `writeWorker` writes. @type {import('rolldown').Plugin} */
-export const SHARED_WORKER = {
+/**
+ * Makes the bundle use the files that `writeWorker` writes.
+ * @param {ReturnType<typeof writeWorker>} files @returns {import('rolldown').Plugin}
+ */
+export const sharedWorker = (files) => ({
   name: 'shared-worker',
-  resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
-}
+  resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: async () => ({ id: `./${(await files).source}`, external: 'absolute' }) },
+  load: { filter: { id: /worker-files\.js$/ }, handler: async () => `export const WORKER_FILES = ${JSON.stringify(await files)}` },
+})
 
 /**
- * The code of member.worker.cjs. It extracts the scripts from their string literals, which is much faster than letting V8 parse those.
+ * The code of the worker's entry file. It is CommonJS, because Node.js reads an ES module through the thread pool, which the application
+ * may have filled. It extracts the scripts from their string literals, which is much faster than letting V8 parse those.
  * Node's compile cache, if the user has turned it on, covers only code that is compiled as a module.
+ * @param {string} source the name of the file with the scripts
  */
-const WORKER = `const { readFileSync } = require('node:fs')
+const entryCode = (source) => `const { readFileSync } = require('node:fs')
 const { join } = require('node:path')
 const { compileFunction } = require('node:vm')
 
-const filename = join(__dirname, '${WORKER_SOURCE}')
+const filename = join(__dirname, '${source}')
 const text = readFileSync(filename, 'latin1')
 const literals = text.slice(text.indexOf('\`') + 1, text.indexOf('\`]\\nexports.workerSource')).split(${JSON.stringify(SEPARATOR)})
 const scriptAt = (index) => literals[index].replace(/\\\\(.)/g, '$1')
@@ -92,9 +98,14 @@ export async function writeWorker(entry, libraries, folder) {
   // Use template literals, which keep the line breaks, so that stack traces point into this file.
   const literals = scripts.map((script) => asAscii(script).replace(/[\\`]|\$(?=\{)/g, '\\$&'))
   const asOneScript = 'scripts[0] + ";\\nexports.start((index) => " + JSON.stringify(scripts.slice(1)) + "[index - 1])"'
-  writeFileSync(
-    join(folder, WORKER_SOURCE),
-    `const scripts = [\`${literals.join(SEPARATOR)}\`]\nexports.workerSource = () => ${asOneScript}\n`,
-  )
-  writeFileSync(join(folder, 'member.worker.cjs'), WORKER)
+  const code = `const scripts = [\`${literals.join(SEPARATOR)}\`]\nexports.workerSource = () => ${asOneScript}\n`
+  const source = writeHashed(folder, 'worker-source', code)
+  return { source, entry: writeHashed(folder, 'worker-entry', entryCode(source)) }
+}
+
+/** Returns the file's name, which no release gives to other code. @param {string} folder @param {string} stem @param {string} code */
+function writeHashed(folder, stem, code) {
+  const name = `${stem}-${createHash('sha256').update(code).digest('hex').slice(0, 8)}.cjs`
+  writeFileSync(join(folder, name), code)
+  return name
 }

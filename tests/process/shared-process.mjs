@@ -43,6 +43,11 @@ export class Machine {
     return pids
   }
 
+  /** The process that has the directory's lock. */
+  hostPid() {
+    return readdirSync(this.dataDir).flatMap((name) => /^lock-(\d+)-\w+\.sock$/.exec(name)?.slice(1).map(Number) ?? [])[0]
+  }
+
   /** The names in the sockets directory. */
   sockets() {
     return readdirSync(join(this.dataDir, 'balsa-sockets'))

@@ -1,6 +1,6 @@
 /** Checks the packed packages: they contain the right files, their entry points exist, and no dependency has an install script. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { missingOptional } from '../../scripts/complete-lock.mjs'
@@ -57,8 +57,9 @@ const unsound = (packages: Readonly<Record<string, LockedPackage>>): readonly st
     return elsewhere || integrity === undefined ? [path] : []
   })
 
-it.each(['balsad.js', 'worker-source.cjs'])('%s declares its constants with `const`, so that V8 can inline them', (name) => {
-  const code = read(`packages/balsa/dist/bundle/${name}`)
+it.each(['balsad.js', 'worker-source-'])('%s declares its constants with `const`, so that V8 can inline them', (start) => {
+  const bundle = 'packages/balsa/dist/bundle'
+  const code = read(`${bundle}/${readdirSync(join(repositoryRoot, bundle)).find((name) => name.startsWith(start))}`)
   expect(code.match(/^(const|var) PRIME_A\b/m)?.[1]).toBe('const')
 })
 

@@ -21,6 +21,7 @@ import {
   type ToMember,
   toPlain,
 } from './thread-protocol.js'
+import { WORKER_FILES } from './worker-files.js'
 
 const NO_WORKER =
   'openStore cannot find its worker file, so the member runs on this thread, where a blocked event loop can cause elections. ' +
@@ -39,8 +40,7 @@ const NO_WORKING_DIRECTORY =
 function workerFile(): URL | null {
   try {
     // Avoid `new URL('./literal', import.meta.url)`: bundlers would copy that file as an asset, without the libraries that it imports.
-    // The package's worker is CommonJS, because Node.js reads an ES module through the thread pool, which the application may have filled.
-    const url = new URL(import.meta.url.replace(/[^/]*$/, import.meta.url.endsWith('.cjs') ? 'member.worker.cjs' : 'member.worker.js'))
+    const url = new URL(import.meta.url.replace(/[^/]*$/, WORKER_FILES.entry))
     return existsSync(url) ? url : null
   } catch {
     return null
@@ -51,17 +51,17 @@ const changeTimeOf = (file: URL | null): number | undefined => (file ? statSync(
 
 let kept: { readonly source: () => string | null; readonly changeTimeMs: number | undefined } | undefined
 
-/** Loads the worker's code for a later takeover. By then a deploy may have deleted its file, or replaced it with another release's. */
+/** Loads the worker's code for a later takeover. By then a deploy may have deleted its files, or be writing them anew. */
 export async function keepWorkerCode(): Promise<void> {
   const file = workerFile()
   kept ??= { changeTimeMs: changeTimeOf(file), source: readWorkerSource(file) ?? (await import('./worker-source.js')).workerSource }
 }
 
-/** Reads the package's worker-source.cjs, but parses it only when asked. That takes a tenth of a second, and most processes never ask. */
+/** Reads the worker's source, but parses it only when asked. That takes a tenth of a second, and most processes never ask. */
 function readWorkerSource(file: URL | null): (() => string) | null {
-  if (file?.href.endsWith('.cjs') !== true) return null
+  if (file === null || WORKER_FILES.source === null) return null
   try {
-    const bytes = readFileSync(new URL(file.href.replace(/[^/]*$/, 'worker-source.cjs')))
+    const bytes = readFileSync(new URL(file.href.replace(/[^/]*$/, WORKER_FILES.source)))
     return () => (compileFunction(`${bytes.toString()}\nreturn exports.workerSource()`, ['exports']) as (exports: object) => string)({})
   } catch {
     return null
