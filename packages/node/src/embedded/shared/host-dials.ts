@@ -1,9 +1,6 @@
 /**
  * A search's connections to the hosts and claims in the sockets directory. Each is sent a request to attach. A host responds when its
- * member is ready, and a claim sends heartbeats until it is withdrawn.
- *
- * Silence is counted in polls, not in milliseconds. For example, if `mail` is blocked for ten seconds while `web` starts the member, the
- * heartbeats of `web` wait unread in a buffer. That costs `web` one poll, so `mail` does not take it for suspended.
+ * member is ready, and a claim never does.
  */
 import type { Socket } from 'node:net'
 // Not the globals, which a test's fake timers replace.
@@ -17,8 +14,8 @@ import { isClaim, MEMBER_PREFIX, type Role } from './openings.js'
 const SLOW_POLL_MS = 250
 /** The average pause otherwise. It varies, so that two openings that have withdrawn their claims do not collide again. */
 const FAST_POLL_MS = 50
-/** A claim, or a host without the lock, is passed over after this many polls without a sign of life. It may be suspended. */
-const SILENT_POLLS = 8
+/** A claim, or a host without the lock, is passed over after this long. Each further claim doubles that, as starts slow each other. */
+const CLAIM_MS = 1000
 
 export interface Attachment {
   readonly entry: SocketEntry
@@ -30,7 +27,8 @@ interface Dial {
   readonly entry: SocketEntry
   /** Null between two connections. */
   socket: Socket | null
-  silentPolls: number
+  /** The sum of the pauses that have run out since the entry was first listed. Time in which this thread was blocked does not count. */
+  awaitedMs: number
   failures: number
   isDead: boolean
 }
@@ -57,12 +55,10 @@ export class HostDials {
       return attached
     }
     const listed = this.#sockets.list(MEMBER_PREFIX)
-    for (const [name, dial] of this.#dials) {
-      dial.silentPolls++
+    for (const [name, dial] of this.#dials)
       if (dial.socket === null && !listed.some((entry) => entry.name === name)) this.#dials.delete(name)
-    }
     for (const entry of listed) {
-      const dial = this.#dials.get(entry.name) ?? { entry, socket: null, silentPolls: 0, failures: 0, isDead: false }
+      const dial = this.#dials.get(entry.name) ?? { entry, socket: null, awaitedMs: 0, failures: 0, isDead: false }
       this.#dials.set(entry.name, dial)
       if (dial.socket !== null) continue
       if (await this.#sockets.isAlive(entry)) this.#connect(dial)
@@ -79,14 +75,21 @@ export class HostDials {
     return this.#living().find(({ entry }) => !isClaim(entry) && this.#sockets.hasLock(entry))?.entry
   }
 
-  /** A claim or host that has appeared, or sent a heartbeat, within the last polls. */
+  /** A claim that still has time, or such a host of release 0.8.0, which makes no claims. */
   get starter(): SocketEntry | undefined {
-    return this.#living().find(({ silentPolls }) => silentPolls < SILENT_POLLS)?.entry
+    const living = this.#living()
+    const claims = living.filter(({ entry }) => isClaim(entry))
+    const limitMs = CLAIM_MS * 2 ** Math.max(0, claims.length - 1)
+    return (claims.length > 0 ? claims : living).find(({ awaitedMs }) => awaitedMs < limitMs)?.entry
   }
 
   async pause(pace: 'slow' | 'fast'): Promise<void> {
     if (!this.#hasNews) {
-      const timer = setTimeout(this.wake, pace === 'slow' ? SLOW_POLL_MS : FAST_POLL_MS * (0.5 + Math.random()))
+      const pauseMs = pace === 'slow' ? SLOW_POLL_MS : FAST_POLL_MS * (0.5 + Math.random())
+      const timer = setTimeout(() => {
+        for (const dial of this.#dials.values()) dial.awaitedMs += pauseMs
+        this.wake()
+      }, pauseMs)
       await new Promise<void>((resolve) => (this.#endPause = resolve))
       clearTimeout(timer)
     }
@@ -113,7 +116,7 @@ export class HostDials {
   #connect(dial: Dial): void {
     const { entry } = dial
     const socket = this.#sockets.connect(entry)
-    dial.socket = socket.once('connect', () => (dial.isDead = false)).on('data', () => (dial.silentPolls = 0))
+    dial.socket = socket.once('connect', () => (dial.isDead = false))
     greet(socket, entry.name, { purpose: 'attach', role: this.#role }).then(
       (greeting) => {
         this.#attached = { entry, socket, greeting: greeting as Greeting }

@@ -53,6 +53,9 @@ function newDials(): HostDials {
 }
 
 it('starts one member for openings that come at once, and withdraws the claim', async () => {
+  // Load the member's code first, which can take longer than a claim lasts.
+  await (await open())?.close()
+  starts.mockClear()
   await Promise.all(Array.from({ length: 6 }, () => open()))
   expect(starts).toHaveBeenCalledTimes(1)
   expect(sockets.list('m-')).toHaveLength(1)
@@ -64,20 +67,20 @@ it('grants no claim beside an entry that the caller has not seen', async () => {
   expect(sockets.list('m-')).toHaveLength(1)
 })
 
-it('waits for a claim for as long as it sends heartbeats', async () => {
-  const withdraw = await claimStart(sockets, OTHER, () => false)
-  cleanUps.push(() => withdraw?.())
+it('waits for a claim for a bounded time, and twice as long for the next', async () => {
   const dials = newDials()
-  for (let polls = 0; polls < 12; polls++) {
-    await dials.poll()
-    expect(dials.starter).toBeDefined()
-    await dials.pause('slow')
+  for (const limit of [4, 8]) {
+    const withdraw = await claimStart(sockets, OTHER, () => true)
+    cleanUps.push(() => withdraw?.())
+    let pauses = 0
+    for (await dials.poll(); dials.starter !== undefined && pauses <= limit; await dials.poll(), pauses++) await dials.pause('slow')
+    expect(pauses).toBe(limit)
   }
   await expect(open('app', 1)).rejects.toThrow('which is starting the store')
   expect(starts).not.toHaveBeenCalled()
 })
 
-it('takes a silent claim for no holder of the lock, and passes over it', async () => {
+it('takes a suspended claimant for no holder of the lock, and passes over it', async () => {
   const first = await open()
   await suspendedAt(drawClaimName(OTHER.token))
   const dials = newDials()

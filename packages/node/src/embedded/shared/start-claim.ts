@@ -4,24 +4,15 @@
  *
  * An opening lists its claim, then looks for others, and withdraws if it finds one. Of two openings, at least the later one sees the other.
  *
- * For example, the member's process dies, and `web` and `mail` survive. `web` claims the start. `mail` connects to the claim and gets a
- * heartbeat four times a second, so it waits, however long the start takes. If `web` is killed, the connection closes, and `mail` claims
- * the start. If `web` is suspended, the heartbeats stop, and `mail` claims it about two seconds later.
+ * For example, the member's process dies, and `web` and `mail` survive. `web` claims the start, and `mail` connects to the claim. If `web`
+ * is killed, the connection closes, and `mail` claims the start. If `web` is slow or suspended, `mail` claims it about a second later.
  *
- * The application's thread sends the heartbeats. If it is blocked for that long, as it can be while it loads the member's code with
- * `worker: false`, it looks suspended, and a second start may follow.
- *
- * A claim is listed among the hosts, and a heartbeat is a space, which may precede a line of JSON. So release 0.8.0, which has no claims,
- * takes it for a host that has not responded yet, and waits too.
+ * A claim is listed among the hosts. So release 0.8.0, which has no claims, takes it for a host that has not responded yet, and waits too.
  */
 import type { Socket } from 'node:net'
-// Not the globals, which a test's fake timers replace.
-import { clearInterval, setInterval } from 'node:timers'
 import type { SocketsDirectory } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { drawClaimName, type Opener, MEMBER_PREFIX } from './openings.js'
-
-const HEARTBEAT_MS = 250
 
 /** Withdraws the claim. It may be called more than once. */
 export type Withdraw = () => Promise<void>
@@ -36,12 +27,10 @@ export async function claimStart(
   const waiters = new Set<Socket>()
   const stopListening = await sockets.listen(own, (socket) => {
     waiters.add(socket.once('close', () => waiters.delete(socket)))
-    socket.resume().write(' ')
+    socket.resume()
   })
   if (stopListening === null) throw new BalsaError('DATA_DIRECTORY', `cannot create a socket in ${sockets.dataDir}`)
-  const timer = setInterval(() => waiters.forEach((socket) => socket.write(' ')), HEARTBEAT_MS).unref()
   const withdraw = async (): Promise<void> => {
-    clearInterval(timer)
     await stopListening()
     for (const socket of waiters) socket.destroy()
   }
