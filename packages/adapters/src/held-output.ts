@@ -5,8 +5,10 @@
  * Ending the connection is delayed too, so that a hold loses no response. Suppose that a handler changes `sessions/ann`, redirects, and
  * then throws because it cannot send a mail. Express destroys the connection, while the redirect still waits for the session's write. A
  * browser that gets no bytes repeats its POST. So `destroy` waits until the write has ended and the redirect has left. The same holds for
- * `server.close()`.
+ * `server.close()`. A handler that still waits for its write, as in `session.save(() => res.send())`, has no response to lose, so its
+ * connection ends at once.
  */
+import type { ServerResponse } from 'node:http'
 import type { ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -20,6 +22,7 @@ type Method = (...given: unknown[]) => unknown
 export class HeldOutput {
   readonly #output: Duplex
   readonly #isOpen: () => boolean
+  readonly #hasResponse: () => boolean
   readonly #sentEvent: 'finish' | 'close'
   readonly #writes = new Set<Promise<unknown>>()
   readonly #heldSends = new Set<Promise<unknown>>()
@@ -27,10 +30,11 @@ export class HeldOutput {
   #lingersUntilMs = 0
   #draining: Promise<void> | null = null
 
-  /** An output that has ended emits `sentEvent` when all of it has left. */
-  constructor(output: Duplex, isOpen: () => boolean, sentEvent: 'finish' | 'close') {
+  /** `hasResponse` holds once the headers are final. An output that has ended emits `sentEvent` when all of it has left. */
+  constructor(output: Duplex, isOpen: () => boolean, hasResponse: () => boolean, sentEvent: 'finish' | 'close') {
     this.#output = output
     this.#isOpen = isOpen
+    this.#hasResponse = hasResponse
     this.#sentEvent = sentEvent
     output._write = this.delayed(output._write.bind(output))
     if (output._writev) output._writev = this.delayed(output._writev.bind(output))
@@ -47,7 +51,7 @@ export class HeldOutput {
   get isBehind(): boolean {
     if (!this.#isOpen()) return false
     const isCatchingUp = this.#output.writableLength > 0 && performance.now() < this.#lingersUntilMs
-    const isWaiting = this.#output.writableCorked === 0 ? this.isHolding : this.#heldSends.size > 0
+    const isWaiting = this.#output.writableCorked === 0 && this.#hasResponse() ? this.isHolding : this.#heldSends.size > 0
     return isWaiting || this.#draining !== null || isCatchingUp
   }
 
@@ -126,8 +130,11 @@ function delayEnding<Name extends string>(target: Record<Name, unknown>, name: N
   }
 }
 
-export function heldConnection(socket: Socket & { readonly _parent?: Socket | null }): HeldOutput {
-  const held = new HeldOutput(socket, () => !socket.destroyed && socket._parent?.destroyed !== true, 'finish')
+export function heldConnection(
+  socket: Socket & { readonly _parent?: Socket | null; readonly _httpMessage?: ServerResponse | null },
+): HeldOutput {
+  const isOpen = (): boolean => !socket.destroyed && socket._parent?.destroyed !== true
+  const held = new HeldOutput(socket, isOpen, () => socket._httpMessage?.headersSent === true, 'finish')
   delayEnding(socket, 'destroy', [held])
   // With TLS, a server's `connection` event gives the application this TCP socket.
   if (socket._parent) delayEnding(socket._parent, 'destroy', [held])
@@ -140,7 +147,7 @@ const streamsOfConnections = new WeakMap<object, Set<HeldOutput>>()
 export function heldStream(stream: ServerHttp2Stream): HeldOutput {
   const { session: connection } = stream
   const isOpen = (): boolean => !stream.destroyed && !stream.closed && connection?.destroyed === false
-  const held = new HeldOutput(stream, isOpen, 'close')
+  const held = new HeldOutput(stream, isOpen, () => stream.headersSent, 'close')
   const respond = stream.respond.bind(stream)
   const respondLater = held.delayed((...given: Parameters<typeof respond>) => {
     Reflect.deleteProperty(stream, 'headersSent')

@@ -124,6 +124,18 @@ describe('Express', () => {
     release()
   })
 
+  it.each<[string, (request: Request, response: Response) => unknown]>([
+    ['a timeout', (_, response) => response.setTimeout(1)],
+    ['closeAllConnections()', (request) => (Reflect.get(request.socket, 'server') as Server).closeAllConnections()],
+  ])('%s does not wait for the store while the handler does', async (_, end) => {
+    const store = await openStore()
+    const url = await expressSite(store, (request, response) => [logIn(request, 'bob').save(() => response.send()), end(request, response)])
+    const { release } = delayWrites(store)
+    onTestFinished(release)
+    await expect(fetch(`${url}/act`)).rejects.toThrow('fetch failed')
+    release()
+  })
+
   it('a failed write releases the response', async () => {
     const store = await openStore()
     const url = await expressSite(store, (request, response) => [request.session.destroy(ignore), response.send('sent')])
