@@ -216,8 +216,8 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
 }
 
 /**
- * Reports failed TLS handshakes. `connection` is the underlying TCP socket. Connections that the client just closes, as port probes do, are
- * not reported. Does nothing on a server without TLS.
+ * Reports failed TLS handshakes. `connection` is the underlying TCP socket. Connections that the client resets, or on which it sends
+ * nothing, as health checks do, are not reported. Does nothing on a server without TLS.
  */
 export function onHandshakeFailure(server: Server, listener: (reason: string, socket: Socket, connection: Socket) => void): void {
   // Read the address now: Node.js caches it, so it is still available after a refused socket has closed.
@@ -227,6 +227,7 @@ export function onHandshakeFailure(server: Server, listener: (reason: string, so
     // Despite its type, this is a string. Node.js reports a rejected certificate in no other way.
     const refused = socket.authorizationError as unknown as string | null | undefined
     if (refused) listener(refused, socket, connection)
+    else if (error.code === 'ERR_TLS_HANDSHAKE_TIMEOUT' && connection.bytesRead === 0) socket.destroy()
     else if (error.code !== 'ECONNRESET') listener(socketFailure(error), socket, connection)
   })
 }

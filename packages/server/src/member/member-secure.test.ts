@@ -1,6 +1,6 @@
 /** Tests members with client and peer TLS: they serve every protocol, and refuse unauthenticated clients. */
 import { request } from 'node:https'
-import { connect as connectPlain } from 'node:net'
+import { connect as connectPlain, type Socket } from 'node:net'
 import { connect } from 'node:tls'
 import { Client } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom, type TlsOptions } from '@balsa/host'
@@ -105,7 +105,7 @@ describe('an unauthenticated client', () => {
     expect(reported.length).toBeLessThanOrEqual(cluster.members.length)
   })
 
-  it('refuses and counts a client that sends plain text or nothing', async ({ onTestFinished }) => {
+  it('counts a client that sends plain text or stops halfway, but no health check that sends nothing', async ({ onTestFinished }) => {
     const impatient = await MemberCluster.start(1, {
       clientTls: { source, demandCertificate: true },
       clientLimits: { handshakeTimeoutMs: 300 },
@@ -114,16 +114,18 @@ describe('an unauthenticated client', () => {
     await impatient.ready()
     const member = impatient.leader()
     const [host = '', port = ''] = member.clientAddress.split(':')
-    for (const words of ['GET /health HTTP/1.1\r\n\r\n', '']) {
-      const before = cuts(member)
-      const socket = connectPlain({ host, port: Number(port) })
+    /** Resolves to what the member has sent, once it has closed the connection. */
+    const visit = async (act: (socket: Socket) => unknown): Promise<string> => {
+      const socket = connectPlain({ host, port: Number(port) }).on('error', () => undefined)
       const heard: Buffer[] = []
-      socket.on('data', (data: Buffer) => heard.push(data))
-      socket.on('error', () => undefined)
-      socket.write(words)
+      act(socket.on('data', (data: Buffer) => heard.push(data)))
       await new Promise((resolve) => socket.once('close', resolve))
-      expect(Buffer.concat(heard).toString('latin1')).not.toContain('health')
-      await eventually(() => cuts(member) > before)
+      return Buffer.concat(heard).toString('latin1')
     }
+    await Promise.all([visit((socket) => socket.end()), visit(() => undefined)])
+    expect(cuts(member)).toBe(0)
+    expect(await visit((socket) => socket.write('GET /health HTTP/1.1\r\n\r\n'))).not.toContain('health')
+    await visit((socket) => socket.write(Uint8Array.of(0x16, 3, 1)))
+    await eventually(() => cuts(member) === 2)
   })
 })
