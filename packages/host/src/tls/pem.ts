@@ -2,8 +2,10 @@
 import { X509Certificate } from 'node:crypto'
 import { BalsaError } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
-import { readFile } from '../fs/without-pool.js'
+import * as withoutPool from '../fs/without-pool.js'
 import { decodeText } from '../fs/text-input.js'
+
+export type ReadFile = (file: string) => Promise<Buffer>
 
 export type PemKind = 'CERTIFICATE' | 'PRIVATE KEY'
 
@@ -40,14 +42,14 @@ export function pemFault(text: string, kind: PemKind): string | null {
 }
 
 /** Reads a file. Throws CONFIG, naming the file. */
-export const readTlsFile = (file: string): Promise<Buffer> =>
+export const readTlsFile = (file: string, readFile: ReadFile = withoutPool.readFile): Promise<Buffer> =>
   readFile(file).catch((cause: unknown) => {
     throw new BalsaError('CONFIG', `${file} cannot be read: ${messageOf(cause)}`, { cause })
   })
 
 /** Reads and validates a PEM file. Throws CONFIG with its name and the cause. */
-export async function readPemFile(file: string, kind: PemKind): Promise<string> {
-  const text = normalizePem(await readTlsFile(file))
+export async function readPemFile(file: string, kind: PemKind, readFile?: ReadFile): Promise<string> {
+  const text = normalizePem(await readTlsFile(file, readFile))
   const fault = pemFault(text, kind)
   if (fault !== null) throw new BalsaError('CONFIG', `${file} ${fault}`)
   return text

@@ -3,7 +3,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
 import { DER, derContent, type DerElement, derElements, derSequence } from './der.js'
-import { decodePem, readTlsFile } from './pem.js'
+import { decodePem, type ReadFile, readTlsFile } from './pem.js'
 
 /** Yield to the event loop after this many entries, so that heartbeats still go out. */
 const SLICE_ENTRIES = 1000
@@ -21,8 +21,8 @@ export function canonicalSerial(hex: string): string {
  * Reads the serial numbers from a file of revocation lists, in PEM or DER. As in etcd, the file is trusted as configuration. OpenSSL's own
  * check is not used: it would reject every client once a list is overdue for its update, or if one CA has no list. Throws CONFIG.
  */
-export async function readRevokedSerials(file: string): Promise<ReadonlySet<string>> {
-  const bytes = await readTlsFile(file)
+export async function readRevokedSerials(file: string, readFile?: ReadFile): Promise<ReadonlySet<string>> {
+  const bytes = await readTlsFile(file, readFile)
   const serials = new Set<string>()
   let count = 0
   try {

@@ -1,3 +1,4 @@
+import { execFileSync, spawn } from 'node:child_process'
 import { copyFile, mkdtemp, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -40,6 +41,17 @@ describe('TlsFiles', () => {
       code: 'CONFIG',
       message: expect.stringMatching(message),
     })
+  })
+
+  it.skipIf(process.platform === 'win32')('lets the event loop run while a file hangs (needs a FIFO)', async () => {
+    const files = await TlsFiles.read(names())
+    await rm(at('ca.pem'))
+    execFileSync('mkfifo', [at('ca.pem')])
+    // Opening a FIFO waits for its other end. So the shell reports when the check is reading, and then waits for this thread's event loop.
+    const script = 'exec 3>"$0"; echo; timeout 10 head -c1 >/dev/null && cat "$1" >&3'
+    const writer = spawn('sh', ['-c', script, at('ca.pem'), pemFile('ca.pem')])
+    writer.stdout.once('data', () => writer.stdin.on('error', () => undefined).end('\n'))
+    expect(await files.refresh()).toBe(true)
   })
 
   it('reloads a changed file that keeps its size and modification time', async () => {

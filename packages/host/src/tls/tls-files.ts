@@ -1,8 +1,10 @@
+import type { Stats } from 'node:fs'
+import * as inPool from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
-import { stat } from '../fs/without-pool.js'
-import { readPemFile } from './pem.js'
+import * as withoutPool from '../fs/without-pool.js'
+import { type ReadFile, readPemFile } from './pem.js'
 import { readRevokedSerials } from './revocation-list.js'
 import { secureContextOptions, type TlsOptions } from './tls-options.js'
 
@@ -56,7 +58,7 @@ type Check = (cert: string) => void
 /** A group of files that are reloaded together. Groups are independent, so that an unusable file cannot delay a revocation. */
 interface Part {
   readonly files: readonly string[]
-  load(): Promise<Partial<TlsSource['current']>>
+  load(readFile: ReadFile): Promise<Partial<TlsSource['current']>>
   /** The `stampOf` value of the files as they were last loaded. */
   stamp?: string
   /** The `stampOf` value of the files when they were last reported as unusable. */
@@ -86,8 +88,8 @@ export class TlsFiles implements TlsSource {
     const parts = partsOf(names, check)
     const current = { cert: '', key: '' }
     for (const part of parts) {
-      part.stamp = await stampOf(part)
-      Object.assign(current, await part.load())
+      part.stamp = await stampOf(part, withoutPool.stat)
+      Object.assign(current, await part.load(withoutPool.readFile))
     }
     return new TlsFiles(parts, current)
   }
@@ -124,15 +126,16 @@ export class TlsFiles implements TlsSource {
     return this.#polling
   }
 
+  /** Unlike `read`, this uses Node's thread pool: a renewal can wait there, and a hung network mount must not block the member. */
   async #poll(): Promise<boolean> {
     const changes: Partial<TlsSource['current']> = {}
     const failures: unknown[] = []
     for (const part of this.#parts) {
-      const stamp = await stampOf(part)
+      const stamp = await stampOf(part, inPool.stat)
       if (stamp === part.stamp) continue
       try {
         // Retry an unusable part at every poll: its permissions may have been corrected, or its certificate may have become valid.
-        Object.assign(changes, await part.load())
+        Object.assign(changes, await part.load(inPool.readFile))
         part.stamp = stamp
         part.refusedStamp = undefined
       } catch (error) {
@@ -151,27 +154,29 @@ export class TlsFiles implements TlsSource {
 }
 
 /** Returns a value that changes when a file is written or replaced. It includes the ctime, because a copy may keep the size and mtime. */
-async function stampOf({ files }: Part): Promise<string> {
-  const stats = await Promise.all(files.map((file) => stat(file).catch(() => null)))
+async function stampOf({ files }: Part, stat: (file: string) => Promise<Stats>): Promise<string> {
+  const stats = []
+  // One at a time, so that a hung mount takes only one thread of the pool.
+  for (const file of files) stats.push(await stat(file).catch(() => null))
   return stats.map((each) => (each === null ? '' : `${each.ino} ${each.size} ${each.mtimeMs} ${each.ctimeMs}`)).join()
 }
 
 function partsOf({ cert, key, ca, crl, outgoing }: TlsFileNames, check: Check): readonly Part[] {
-  const loadOwn = async (): Promise<KeyPair> => {
-    const pair = await loadPair({ cert, key })
+  const loadOwn = async (read: ReadFile): Promise<KeyPair> => {
+    const pair = await loadPair({ cert, key }, read)
     check(pair.cert)
     return pair
   }
   const parts: Part[] = [{ files: [cert, key], load: loadOwn }]
-  if (ca !== null) parts.push({ files: [ca], load: async () => ({ ca: await readPemFile(ca, 'CERTIFICATE') }) })
+  if (ca !== null) parts.push({ files: [ca], load: async (read) => ({ ca: await readPemFile(ca, 'CERTIFICATE', read) }) })
   if (outgoing !== undefined)
-    parts.push({ files: [outgoing.cert, outgoing.key], load: async () => ({ outgoing: await loadPair(outgoing) }) })
-  if (crl !== undefined) parts.push({ files: [crl], load: async () => ({ revokedSerials: await readRevokedSerials(crl) }) })
+    parts.push({ files: [outgoing.cert, outgoing.key], load: async (read) => ({ outgoing: await loadPair(outgoing, read) }) })
+  if (crl !== undefined) parts.push({ files: [crl], load: async (read) => ({ revokedSerials: await readRevokedSerials(crl, read) }) })
   return parts
 }
 
-async function loadPair({ cert, key }: KeyPair): Promise<KeyPair> {
-  const pair = { cert: await readPemFile(cert, 'CERTIFICATE'), key: await readPemFile(key, 'PRIVATE KEY') }
+async function loadPair({ cert, key }: KeyPair, read: ReadFile): Promise<KeyPair> {
+  const pair = { cert: await readPemFile(cert, 'CERTIFICATE', read), key: await readPemFile(key, 'PRIVATE KEY', read) }
   try {
     createSecureContext(secureContextOptions(pair))
   } catch (error) {
