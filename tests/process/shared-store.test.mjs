@@ -81,6 +81,35 @@ test('removes the socket of a process that has ended without closing', async (co
   await until(() => list() === before, { what: 'the removal' })
 })
 
+test('removes a dead socket that has got its bound name back, as Bun and Deno leave it at process.exit()', async (context) => {
+  const machine = new Machine(context)
+  await (await machine.start()).kill()
+  const pathOf = (name = '') => join(machine.dataDir, 'balsa-sockets', name)
+  renameSync(pathOf(machine.sockets().find((name) => name.startsWith('m-'))), pathOf('left.new'))
+  await machine.open()
+  assert.equal(existsSync(pathOf('left.new')), false)
+})
+
+test('twelve reloaded copies of the package share one exit listener, which unlists them all', async (context) => {
+  const machine = new Machine(context)
+  await machine.open()
+  const before = machine.sockets()
+  const reloading = await machine.start()
+  const added = await reloading.run(`async () => {
+    const require = process.getBuiltinModule('node:module').createRequire(${JSON.stringify(import.meta.url)})
+    const listeners = process.listenerCount('exit')
+    for (let copy = 0; copy < 12; copy++) {
+      for (const name of Object.keys(require.cache)) delete require.cache[name]
+      await require('balsa').openStore(JSON.parse(process.argv[1]))
+    }
+    return process.listenerCount('exit') - listeners
+  }`)
+  assert.equal(added, 0)
+  reloading.child.disconnect()
+  await reloading.exited
+  assert.deepEqual(machine.sockets(), before)
+})
+
 test("takes over after a deploy has deleted Balsa's files", async (context) => {
   const machine = new Machine(context)
   const [host, copy] = [await machine.start(), join(machine.parent, 'balsa')]

@@ -186,10 +186,17 @@ export class SocketsDirectory {
     })
   }
 
-  /** Whether a socket listens under its bound name. Its process may be exiting, and still have the directory's lock. */
+  /**
+   * Whether a socket listens under its bound name. Its process may be exiting, and still have the directory's lock. Deletes those that have
+   * died there, as Bun and Deno leave them after `unlistAtExit`.
+   */
   async hasUnlistedListener(): Promise<boolean> {
     const bound = readdirSync(this.#path).filter((file) => file.endsWith('.new'))
-    return (await Promise.all(bound.map((file) => tryConnect(this.#addressOf(file))))).includes('connected')
+    const outcomes = await Promise.all(bound.map((file) => tryConnect(this.#addressOf(file))))
+    const refusing = bound.filter((_, at) => outcomes[at] === 'ECONNREFUSED').map((file) => join(this.#path, file))
+    // A socket that has just been bound refuses too, until it listens.
+    for (const path of refusing) if (wasRenamed(path)) removeClaim(path)
+    return outcomes.includes('connected')
   }
 
   async close(): Promise<void> {
@@ -216,6 +223,11 @@ export class SocketsDirectory {
     const path = join(this.#alias, file)
     return IS_WINDOWS ? `\\\\.\\pipe\\balsa-${createHash('sha256').update(path).digest('hex')}` : path
   }
+}
+
+function wasRenamed(path: string): boolean {
+  const stats = lstatSync(path, { throwIfNoEntry: false })
+  return stats !== undefined && stats.ctimeMs > stats.mtimeMs
 }
 
 function inodeOf(path: string): bigint | undefined {
