@@ -10,6 +10,7 @@ describe('fatalLine', () => {
     expect(fatalLine(new BalsaError('LOCKED', '/d is in use by process 7', { hint: 'Stop it.' }))).toBe(
       'balsad: LOCKED: /d is in use by process 7. Stop it.',
     )
+    expect(fatalLine(new BalsaError('CONFIG', 'did you mean --name?', { hint: 'See --help' }))).toContain('--name? See --help')
     expect(fatalLine(new TypeError('bug\nin two lines'))).toBe('balsad: bug\\u000ain two lines')
     expect(fatalLine('text')).toBe('balsad: text')
   })

@@ -46,7 +46,7 @@ const exitImmediately = (): never => process.exit(EXIT.ok)
 /** Formats a fatal error and its hint as one line. */
 export function fatalLine(error: unknown): string {
   if (!(error instanceof BalsaError)) return escapeControl(`balsad: ${messageOf(error)}`)
-  const hint = error.hint === undefined ? '' : `. ${error.hint}`
+  const hint = error.hint === undefined ? '' : `${error.message.endsWith('?') ? '' : '.'} ${error.hint}`
   return escapeControl(`balsad: ${error.code}: ${error.message}${hint}`)
 }
 
