@@ -1,4 +1,4 @@
-/** The state machines of the `transfers` profile. None writes by itself, because a write would end the stalls that only idle members have. */
+/** The state machines of the `transfers` profile. None writes by itself, because a write would end an idle member's stall. */
 import { encodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import type { AppliedCommand } from '@balsa/raft'
 import type { Life, Service } from '../world/sim-member.js'

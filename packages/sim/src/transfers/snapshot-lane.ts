@@ -3,9 +3,9 @@ import type { Link } from '../network/sim-network.js'
 import type { World } from '../world/world.js'
 
 /**
- * Limits the bandwidth of the snapshot lane, and counts the snapshot bytes that cross it. Like the TCP transport, it queues messages up to a
- * limit and drops the rest. Heartbeats have a connection of their own, and do not wait. Headers take no time, because they would outweigh
- * the simulator's tiny chunks.
+ * Limits the bandwidth of the snapshot lane, and counts the snapshot bytes that cross it. Like the TCP transport, it queues messages up to
+ * a limit and drops the rest. Heartbeats have a connection of their own, and do not wait. Headers take no time, because they would
+ * outweigh the simulator's tiny chunks.
  */
 export class SnapshotLane {
   bytesPerMs = Infinity
