@@ -58,7 +58,7 @@ export interface EngineFiles {
   readonly retry?: (<Result>(attempt: () => Result | Promise<Result>) => Promise<Result>) | undefined
 }
 
-export type Progress = (bytes: number, totalBytes: number) => void
+export type OnScanProgress = (bytes: number, totalBytes: number) => void
 
 export const corrupt = (path: string, detail: string): BalsaError =>
   new BalsaError('CORRUPT', `the data file ${path} is damaged: ${detail}`)
@@ -73,7 +73,7 @@ export const asDamage = (error: unknown): unknown =>
   hasCode(error, 'IO_ERROR') ? new BalsaError('CORRUPT', `a data file is damaged: ${error.message}`, { cause: error }) : error
 
 /** The ports and limits that all parts of one engine share. Those parts also wait for each other here, through `until` and `notify`. */
-export class Context {
+export class EngineContext {
   readonly fileSystem: FileSystem
   readonly directory: string
   readonly clock: Clock

@@ -20,7 +20,7 @@ import {
 } from '@balsa/machine/internal'
 import { BalsaError, type IncomingState, type SharedState } from '@balsa/raft'
 import { invariant, messageOf } from '@balsa/raft/internal'
-import { Context, type EngineFiles, hasCode, type Progress, stopped } from './context.js'
+import { EngineContext, type EngineFiles, hasCode, type OnScanProgress, stopped } from './context.js'
 import { createDirectory, findManifest, removeLeftovers, segmentNames, stagedName } from './files/directory.js'
 import { emptyManifest, MANIFEST, type Manifest } from './files/manifest.js'
 import type { SegmentSet } from './files/segment-set.js'
@@ -67,7 +67,7 @@ export class Engine extends ReadThrough implements Backend {
     adopt: (appliedIndex) => this.#adopt(appliedIndex),
   }
   readonly #options: EngineOptions
-  readonly #context: Context
+  readonly #context: EngineContext
   #live: Live
   /** States that were received from a peer but not adopted yet. Each is kept until a checkpoint reaches its index, as Raft may need it. */
   #staged: readonly Manifest[]
@@ -99,7 +99,7 @@ export class Engine extends ReadThrough implements Backend {
   /** Opens or creates the state in the directory. Reads only manifests. @throws CORRUPT, NEWER_VERSION, IO_ERROR or DISK_FULL. */
   static async open(options: EngineOptions): Promise<Engine> {
     let engine: Engine | null = null
-    const context = new Context(options, (error) => {
+    const context = new EngineContext(options, (error) => {
       if (engine !== null) engine.#fail(error)
     })
     const found = await findManifest(context)
@@ -263,7 +263,7 @@ export class Engine extends ReadThrough implements Backend {
   }
 
   /** Checks all files while batches continue. @throws CORRUPT or IO_ERROR, which fail the engine, or what `onProgress` throws. */
-  verify(onProgress?: Progress): Promise<void> {
+  verify(onProgress?: OnScanProgress): Promise<void> {
     return this.#maintain(({ state, reclaimer }) => scrub(state, reclaimer, () => this.#usable(), onProgress))
   }
 

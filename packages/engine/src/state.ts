@@ -1,9 +1,9 @@
 import type { Steps } from '@balsa/machine/internal'
 import { invariant } from '@balsa/raft/internal'
-import { type Context, hasCode } from './context.js'
+import { type EngineContext, hasCode } from './context.js'
 import type { Manifest } from './files/manifest.js'
 import { SegmentSet } from './files/segment-set.js'
-import type { Changes } from './tree/changes.js'
+import type { TableChanges } from './tree/changes.js'
 import type { Roots } from './tree/node.js'
 import { NodeStore } from './tree/node-store.js'
 import { Tables } from './tree/tables.js'
@@ -14,14 +14,14 @@ export interface Cut {
   readonly usedBytes: number
   readonly roots: Roots
   /** The changes since the tables were last frozen. */
-  readonly changes: Changes
+  readonly changes: TableChanges
   /** Every value that was appended before this logical time (see `SegmentSet`) is counted in this or an earlier frozen version. */
   readonly time: number
 }
 
 /** The tables, with their files and cache. A restore or state transfer replaces all of it with a new `State`, the next generation. */
 export class State {
-  readonly context: Context
+  readonly context: EngineContext
   readonly segments: SegmentSet
   readonly nodes: NodeStore
   readonly tables: Tables
@@ -32,7 +32,7 @@ export class State {
   /** The logical time at which the open batch began, or null if no batch is open. */
   openBatchTime: number | null = null
 
-  constructor(context: Context, manifest: Manifest) {
+  constructor(context: EngineContext, manifest: Manifest) {
     this.context = context
     this.segments = new SegmentSet(context, manifest.generation, manifest.segments)
     this.nodes = new NodeStore(this.segments)
@@ -42,7 +42,7 @@ export class State {
   }
 
   /** Opens the segments without reading them. For `salvage`, a missing or short file fails only the reads that need it. */
-  static async open(context: Context, manifest: Manifest, purpose: 'write' | 'check' | 'salvage' = 'write'): Promise<State> {
+  static async open(context: EngineContext, manifest: Manifest, purpose: 'write' | 'check' | 'salvage' = 'write'): Promise<State> {
     const state = new State(context, manifest)
     if (purpose === 'write') state.segments.resume()
     for (const segment of state.segments.live) {

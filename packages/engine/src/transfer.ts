@@ -6,7 +6,7 @@
 import { bytesEqual } from '@balsa/machine/internal'
 import type { FileHandle, IncomingState, SharedState } from '@balsa/raft'
 import { ByteWriter, invariant } from '@balsa/raft/internal'
-import { type Context, corrupt } from './context.js'
+import { type EngineContext, corrupt } from './context.js'
 import { stagedName } from './files/directory.js'
 import { decodeManifest, encodeManifest, MAGIC, MAX_MANIFEST_BYTES, type Manifest, writeManifest } from './files/manifest.js'
 import { setU32, u32At } from './files/pointer.js'
@@ -90,7 +90,7 @@ export class OutgoingFiles implements SharedState {
 
 /** Stores a transfer as the files of a new generation. Invalid bytes make `finish` return false. */
 export class IncomingFiles implements IncomingState {
-  readonly #context: Context
+  readonly #context: EngineContext
   readonly #generation: number
   readonly #appliedIndex: number
   readonly #onStaged: (manifest: Manifest) => void
@@ -102,7 +102,7 @@ export class IncomingFiles implements IncomingState {
   #status: 'receiving' | 'invalid' | 'staged' = 'receiving'
   #calls: Promise<unknown> = Promise.resolve()
 
-  constructor(context: Context, generation: number, appliedIndex: number, onStaged: (manifest: Manifest) => void) {
+  constructor(context: EngineContext, generation: number, appliedIndex: number, onStaged: (manifest: Manifest) => void) {
     this.#context = context
     this.#generation = generation
     this.#appliedIndex = appliedIndex

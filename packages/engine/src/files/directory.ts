@@ -8,7 +8,7 @@
  *     G.tmp        a manifest that is being written
  */
 import { quarantine } from '@balsa/raft/internal'
-import { type Context, corrupt, type EngineFiles, hasCode } from '../context.js'
+import { type EngineContext, corrupt, type EngineFiles, hasCode } from '../context.js'
 import { byAge, emptyManifest, hasIntactRoot, MANIFEST, type Manifest, readManifest, writeManifest } from './manifest.js'
 import { segmentName } from './segment.js'
 import { isSpareName, lastManifestIn, spareName } from './spare-file.js'
@@ -21,11 +21,11 @@ export const segmentNames = ({ generation, segments }: Manifest): string[] => se
 
 const spareNames = ({ generation, segments }: Manifest): string[] => segments.map(({ id }) => spareName(generation, id))
 
-export const namesIn = async ({ fileSystem, directory }: Context): Promise<readonly string[]> =>
+export const namesIn = async ({ fileSystem, directory }: EngineContext): Promise<readonly string[]> =>
   (await fileSystem.exists(directory)) ? fileSystem.list(directory) : []
 
 /** Reads the current manifest, without changing any file. Returns null if the directory has never held a state. */
-export async function findManifest(context: Context): Promise<Manifest | null> {
+export async function findManifest(context: EngineContext): Promise<Manifest | null> {
   const names = await namesIn(context)
   if (names.includes(MANIFEST)) return readUnlessStale(context, names)
   // The first manifest is durable before any segment is created, so segments without a manifest mean corruption.
@@ -34,7 +34,7 @@ export async function findManifest(context: Context): Promise<Manifest | null> {
 }
 
 /** Reads MANIFEST. Throws if a spare file has a newer manifest, because opening the stale one would delete the newer state's segments. */
-async function readUnlessStale(context: Context, names: readonly string[]): Promise<Manifest> {
+async function readUnlessStale(context: EngineContext, names: readonly string[]): Promise<Manifest> {
   const copies: (Manifest | null)[] = []
   // Read the spare files first, because a running engine may replace MANIFEST in the meantime.
   for (const name of names.filter(isSpareName)) copies.push(await lastManifestIn(context, name))
@@ -46,7 +46,7 @@ async function readUnlessStale(context: Context, names: readonly string[]): Prom
   return manifest
 }
 
-export async function createDirectory(context: Context): Promise<Manifest> {
+export async function createDirectory(context: EngineContext): Promise<Manifest> {
   const manifest = emptyManifest(1)
   await context.retry(() => context.fileSystem.makeDirectory(context.directory))
   await removeLeftovers(context, manifest)
@@ -55,7 +55,7 @@ export async function createDirectory(context: Context): Promise<Manifest> {
 }
 
 /** Removes the files of unfinished work. Returns the received states that can still be adopted. */
-export async function removeLeftovers(context: Context, current: Manifest): Promise<Manifest[]> {
+export async function removeLeftovers(context: EngineContext, current: Manifest): Promise<Manifest[]> {
   const { fileSystem, directory } = context
   // Sync first: after a process crash MANIFEST may not be durable, and a power loss could restore an older one that needs these files.
   await fileSystem.syncDirectory(directory)

@@ -11,7 +11,7 @@
 import { bytesEqual, keyFromString, newerVersion, TABLES } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import { ByteReader, ByteWriter } from '@balsa/raft/internal'
-import { type Context, corrupt, hasCode } from '../context.js'
+import { type EngineContext, corrupt, hasCode } from '../context.js'
 import { type Roots, readLink, writeLink } from '../tree/node.js'
 import { setU32, u32At } from './pointer.js'
 import { type SegmentInfo, segmentName } from './segment.js'
@@ -39,7 +39,7 @@ export const emptyManifest = (generation: number): Manifest => ({
 
 export const byAge = (a: Manifest, b: Manifest): number => a.generation - b.generation || a.appliedIndex - b.appliedIndex
 
-export function encodeManifest({ crc32, limits }: Context, manifest: Manifest, unitBytes: number = limits.sectorBytes): Uint8Array {
+export function encodeManifest({ crc32, limits }: EngineContext, manifest: Manifest, unitBytes: number = limits.sectorBytes): Uint8Array {
   const writer = new ByteWriter()
   writer.raw(MAGIC)
   writer.u8(VERSION)
@@ -64,7 +64,7 @@ export function encodeManifest({ crc32, limits }: Context, manifest: Manifest, u
 }
 
 /** Returns the manifest, or null if the bytes are not an intact copy. @throws NEWER_VERSION */
-export function decodeManifest({ crc32 }: Context, bytes: Uint8Array): Manifest | null {
+export function decodeManifest({ crc32 }: EngineContext, bytes: Uint8Array): Manifest | null {
   const body = bytes.subarray(0, -4)
   if (!bytesEqual(body.subarray(0, MAGIC.length), MAGIC) || crc32(body) !== u32At(bytes, body.length)) return null
   try {
@@ -96,7 +96,7 @@ function parse(reader: ByteReader): Manifest {
 }
 
 /** Reads a manifest file. `isIntact` is false if one of its two copies is corrupt or stale. @throws CORRUPT if neither is usable. */
-export async function readManifest(context: Context, name: string): Promise<Manifest & { readonly isIntact: boolean }> {
+export async function readManifest(context: EngineContext, name: string): Promise<Manifest & { readonly isIntact: boolean }> {
   const handle = await context.retry(() => context.fileSystem.open(context.path(name), 'read'))
   try {
     const half = Math.min(Math.floor((await handle.size()) / 2), MAX_MANIFEST_BYTES)
@@ -128,7 +128,7 @@ export async function readManifest(context: Context, name: string): Promise<Mani
  * Chooses between two differing manifest copies: the newest with an intact tree root in these files (a copy may be from another store).
  * Further damage is left to repair, because choosing the older copy would delete the newer copy's segments.
  */
-async function chooseCopy(context: Context, copies: readonly Manifest[]): Promise<Manifest | undefined> {
+async function chooseCopy(context: EngineContext, copies: readonly Manifest[]): Promise<Manifest | undefined> {
   const candidates: { readonly manifest: Manifest; readonly missingFiles: number }[] = []
   for (const manifest of copies) {
     if (!(await hasIntactRoot(context, manifest))) continue
@@ -141,7 +141,7 @@ async function chooseCopy(context: Context, copies: readonly Manifest[]): Promis
   return candidates.sort((a, b) => byAge(b.manifest, a.manifest) || a.missingFiles - b.missingFiles)[0]?.manifest
 }
 
-export async function hasIntactRoot(context: Context, { generation, roots }: Manifest): Promise<boolean> {
+export async function hasIntactRoot(context: EngineContext, { generation, roots }: Manifest): Promise<boolean> {
   for (const root of roots.filter((link) => link !== null)) {
     const path = context.path(segmentName(generation, root.segment))
     if (!(await context.fileSystem.exists(path))) continue
@@ -157,7 +157,7 @@ export async function hasIntactRoot(context: Context, { generation, roots }: Man
 }
 
 /** Writes a manifest file atomically and durably. The segments that it lists must already be durable. */
-export async function writeManifest(context: Context, name: string, manifest: Manifest): Promise<void> {
+export async function writeManifest(context: EngineContext, name: string, manifest: Manifest): Promise<void> {
   const { fileSystem, retry, directory } = context
   const bytes = encodeManifest(context, manifest)
   const temporary = context.path(`${manifest.generation}.tmp`)

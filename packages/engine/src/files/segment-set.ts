@@ -5,7 +5,7 @@
  * bytes. A dead segment is deleted when no older reader pins it. A logical clock orders these events.
  */
 import { everyOf, invariant } from '@balsa/raft/internal'
-import { asDamage, type Context, corrupt, hasCode, stopped } from '../context.js'
+import { asDamage, type EngineContext, corrupt, hasCode, stopped } from '../context.js'
 import { encodeManifest, type Manifest } from './manifest.js'
 import type { Pointer } from './pointer.js'
 import { Segment, type SegmentInfo, segmentName, type WriteBuffers } from './segment.js'
@@ -26,7 +26,7 @@ const FILES_PER_STORE = 32
 const MAX_SEGMENT_BYTES = 2 ** 30
 
 export class SegmentSet {
-  readonly context: Context
+  readonly context: EngineContext
   readonly generation: number
   readonly #spares: SpareWriter
   readonly #all = new Map<number, Segment>()
@@ -43,7 +43,7 @@ export class SegmentSet {
   #closesInFlight = 0
   #closing: Promise<unknown> = Promise.resolve()
 
-  constructor(context: Context, generation: number, stored: readonly SegmentInfo[]) {
+  constructor(context: EngineContext, generation: number, stored: readonly SegmentInfo[]) {
     this.context = context
     this.generation = generation
     this.#spares = new SpareWriter(context, generation)

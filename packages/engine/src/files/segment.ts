@@ -1,6 +1,6 @@
 import type { FileHandle } from '@balsa/raft'
 import { invariant } from '@balsa/raft/internal'
-import { type Context, corrupt, hasCode } from '../context.js'
+import { type EngineContext, corrupt, hasCode } from '../context.js'
 import { copy } from './pointer.js'
 
 /** What a manifest records about a segment. */
@@ -46,7 +46,7 @@ export class Segment implements SegmentInfo {
   finishedAt = 0
   /** Whether its directory entry is durable. */
   isNamed: boolean
-  readonly #context: Context
+  readonly #context: EngineContext
   readonly #buffers: WriteBuffers
   readonly #sealed: Chunk[] = []
   #tail: Chunk | null = null
@@ -59,7 +59,7 @@ export class Segment implements SegmentInfo {
   #calls: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  constructor(context: Context, buffers: WriteBuffers, generation: number, info: SegmentInfo) {
+  constructor(context: EngineContext, buffers: WriteBuffers, generation: number, info: SegmentInfo) {
     this.#context = context
     this.#buffers = buffers
     this.path = context.path(segmentName(generation, info.id))

@@ -9,7 +9,7 @@
  */
 import type { FileHandle } from '@balsa/raft'
 import { ByteWriter, invariant } from '@balsa/raft/internal'
-import { type Context, hasCode } from '../context.js'
+import { type EngineContext, hasCode } from '../context.js'
 import { decodeManifest, type Manifest } from './manifest.js'
 import { u32At } from './pointer.js'
 
@@ -27,7 +27,7 @@ export interface SpareRecord {
 }
 
 /** Yields the intact records of a spare file, and skips corrupt bytes. */
-export function* recordsIn({ crc32 }: Context, file: Uint8Array): Generator<SpareRecord, void> {
+export function* recordsIn({ crc32 }: EngineContext, file: Uint8Array): Generator<SpareRecord, void> {
   for (let at = 0; at + HEADER_BYTES + TRAILER_BYTES < file.length; ) {
     const [length, crc] = [u32At(file, at), u32At(file, at + 4)]
     const end = at + HEADER_BYTES + length + TRAILER_BYTES
@@ -40,7 +40,7 @@ export function* recordsIn({ crc32 }: Context, file: Uint8Array): Generator<Spar
 }
 
 /** Calls `use` with the opened file. Returns null if the file is missing or unreadable. */
-async function reading<Result>(context: Context, name: string, use: (handle: FileHandle) => Promise<Result>): Promise<Result | null> {
+async function reading<Result>(context: EngineContext, name: string, use: (handle: FileHandle) => Promise<Result>): Promise<Result | null> {
   try {
     const handle = await context.fileSystem.open(context.path(name), 'read')
     try {
@@ -54,7 +54,7 @@ async function reading<Result>(context: Context, name: string, use: (handle: Fil
   }
 }
 
-async function append(context: Context, name: string, bytes: Uint8Array): Promise<void> {
+async function append(context: EngineContext, name: string, bytes: Uint8Array): Promise<void> {
   const { fileSystem, retry, directory } = context
   const path = context.path(name)
   const isNew = !(await fileSystem.exists(path))
@@ -69,11 +69,11 @@ async function append(context: Context, name: string, bytes: Uint8Array): Promis
   if (isNew) await fileSystem.syncDirectory(directory)
 }
 
-export const readSpare = async (context: Context, name: string): Promise<Uint8Array> =>
+export const readSpare = async (context: EngineContext, name: string): Promise<Uint8Array> =>
   (await reading(context, name, async (handle) => handle.read(0, await handle.size()))) ?? new Uint8Array(0)
 
 /** Returns the manifest in the last record of a spare file, or null if that record is not a manifest. */
-export const lastManifestIn = (context: Context, name: string): Promise<Manifest | null> =>
+export const lastManifestIn = (context: EngineContext, name: string): Promise<Manifest | null> =>
   reading(context, name, async (handle) => {
     const end = (await handle.size()) - TRAILER_BYTES
     const length = end < HEADER_BYTES ? Number.POSITIVE_INFINITY : u32At(await handle.read(end, TRAILER_BYTES), 0)
@@ -83,12 +83,12 @@ export const lastManifestIn = (context: Context, name: string): Promise<Manifest
 /** Buffers the records for one generation's spare files. */
 export class SpareWriter {
   pendingBytes = 0
-  readonly #context: Context
+  readonly #context: EngineContext
   readonly #generation: number
   #pending = new Map<number, ByteWriter>()
   #isFlushing = false
 
-  constructor(context: Context, generation: number) {
+  constructor(context: EngineContext, generation: number) {
     this.#context = context
     this.#generation = generation
   }

@@ -5,7 +5,7 @@
  * Safety: every manifest here was once durable, so it names a prefix of the committed log. A checkpoint is used only after all its entries
  * have passed their checksums. The caller must check that the Raft log has the entries that follow it.
  */
-import { Context, type EngineFiles, hasCode } from '../context.js'
+import { EngineContext, type EngineFiles, hasCode } from '../context.js'
 import { namesIn } from '../files/directory.js'
 import { byAge, decodeManifest, MANIFEST, type Manifest, readManifest, writeManifest } from '../files/manifest.js'
 import { segmentName } from '../files/segment.js'
@@ -19,7 +19,7 @@ function nullIfUnreadable(error: unknown): null {
 
 /** Returns the manifests in MANIFEST and the spare files, newest first. */
 export async function listCheckpoints(files: EngineFiles): Promise<Manifest[]> {
-  const context = new Context(files)
+  const context = new EngineContext(files)
   const names = await namesIn(context)
   const found: Manifest[] = []
   for (const name of names.filter(isSpareName).sort((a, b) => a.length - b.length || (a < b ? -1 : 1)))
@@ -37,7 +37,7 @@ export const sampleOf = (checkpoints: readonly Manifest[]): Manifest[] =>
 
 /** Returns the first intact checkpoint among a sample of the list, or null. It tries only a sample, as each may read the whole state. */
 export async function firstIntact(files: EngineFiles, checkpoints: readonly Manifest[]): Promise<Manifest | null> {
-  const sizes = await segmentSizes(new Context(files))
+  const sizes = await segmentSizes(new EngineContext(files))
   const complete = checkpoints.filter(({ generation, segments }) =>
     segments.every(({ id, length }) => (sizes.get(segmentName(generation, id)) ?? 0) >= length),
   )
@@ -52,7 +52,7 @@ export async function firstIntact(files: EngineFiles, checkpoints: readonly Mani
   return null
 }
 
-async function segmentSizes(context: Context): Promise<Map<string, number>> {
+async function segmentSizes(context: EngineContext): Promise<Map<string, number>> {
   const sizes = new Map<string, number>()
   for (const name of (await namesIn(context)).filter((each) => each.endsWith('.seg'))) {
     const handle = await context.fileSystem.open(context.path(name), 'read')
@@ -67,7 +67,7 @@ async function segmentSizes(context: Context): Promise<Map<string, number>> {
 
 /** Makes the checkpoint current. The next startup deletes what was written after it. Safe to repeat after a crash. */
 export async function rewindTo(files: EngineFiles, manifest: Manifest): Promise<void> {
-  const context = new Context(files)
+  const context = new EngineContext(files)
   const temporary = context.path(`${manifest.generation}.tmp`)
   if (await context.fileSystem.exists(temporary)) await context.fileSystem.remove(temporary)
   await writeManifest(context, MANIFEST, manifest)

@@ -14,7 +14,7 @@ import type { Pointer } from '../files/pointer.js'
 import type { State } from '../state.js'
 import { HEAD_BYTES, hasHead, isPointer, lengthOf, nextPart, POINTER_PART_BYTES, pointerOf, readValue, TAG_BYTES } from '../tree/cell.js'
 import { Leaf, Position } from '../tree/leaf.js'
-import type { Link } from '../tree/node.js'
+import type { NodeLink } from '../tree/node.js'
 import { type Loss, scanTable } from './scan.js'
 import { openStored } from './stored-state.js'
 
@@ -152,7 +152,7 @@ function readUnverified({ segments }: State, pointer: Pointer): { path: string; 
   return { path: segment.path, bytes }
 }
 
-function unverifiedLeaf(state: State, link: Link): Leaf | null {
+function unverifiedLeaf(state: State, link: NodeLink): Leaf | null {
   const leaf = new Leaf(0)
   leaf.assign(readUnverified(state, link).bytes)
   return leaf.isWellFormed(link.count) ? leaf : null
@@ -181,7 +181,7 @@ function valuePlaces(state: State, table: Table, key: ByteString, cell: Uint8Arr
 }
 
 /** Describes how to rebuild a corrupt leaf from peers' values. That works if one value is damaged, or if no value differs on the peer. */
-function leafPlaces(state: State, table: Table, link: Link): DamagedPlace[] {
+function leafPlaces(state: State, table: Table, link: NodeLink): DamagedPlace[] {
   const { path, bytes } = readUnverified(state, link)
   const leaf = unverifiedLeaf(state, link)
   if (leaf === null) return []

@@ -3,7 +3,7 @@ import { setPointer } from '../files/pointer.js'
 import type { Segment } from '../files/segment.js'
 import { isPointer, nextPart, pointerOf, segmentOf, TAG_BYTES } from '../tree/cell.js'
 import type { Leaf } from '../tree/leaf.js'
-import { childIndex, type Link } from '../tree/node.js'
+import { childIndex, type NodeLink } from '../tree/node.js'
 import type { Tables } from '../tree/tables.js'
 import { TABLE_INDEX } from '../tree/tables-reader.js'
 
@@ -54,7 +54,7 @@ export class Relocation {
       const branch = nodes.branch(link)
       const index = childIndex(branch, from)
       next = branch.separators[index] ?? next
-      link = branch.children[index] as Link
+      link = branch.children[index] as NodeLink
       isHit ||= this.#victims.has(link.segment)
     }
     const parts = this.#movesValues ? this.#partsToMove(nodes.leaf(link)) : []

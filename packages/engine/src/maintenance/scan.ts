@@ -1,11 +1,11 @@
 /** Reads a durable checkpoint from its files, bypassing the cache, and continues after corrupt data. */
 import { type ByteString, type Steps, type Table, type TableEntry, TABLES } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
-import { hasCode, type Progress } from '../context.js'
+import { hasCode, type OnScanProgress } from '../context.js'
 import type { Manifest } from '../files/manifest.js'
 import { readValue } from '../tree/cell.js'
 import { Leaf } from '../tree/leaf.js'
-import type { Branch, Link, Roots } from '../tree/node.js'
+import type { Branch, NodeLink, Roots } from '../tree/node.js'
 import type { NodeStore } from '../tree/node-store.js'
 import { TABLE_INDEX } from '../tree/tables-reader.js'
 
@@ -16,7 +16,7 @@ export interface Loss {
   readonly keys: number
   readonly error: BalsaError
   /** The link to the corrupt node, or the leaf cell of the key `from` if only its value is corrupt. */
-  readonly place: Link | Uint8Array
+  readonly place: NodeLink | Uint8Array
 }
 
 export type Scanned = TableEntry | { readonly lost: Loss }
@@ -31,7 +31,7 @@ function unreadable(error: unknown): BalsaError {
   throw error
 }
 
-function* scanNode(nodes: NodeStore, link: Link, from: ByteString, to: ByteString | null): Generator<Scanned, void, undefined> {
+function* scanNode(nodes: NodeStore, link: NodeLink, from: ByteString, to: ByteString | null): Generator<Scanned, void, undefined> {
   let node: Leaf | Branch
   try {
     node = nodes.read(link)
@@ -76,7 +76,7 @@ export function* readBranches(nodes: NodeStore, links: Roots): Steps<void> {
 const PROGRESS_ENTRIES = 4096
 
 /** Reads every entry, and returns their number. Throws at the first one that cannot be read. */
-export function* readEverything(nodes: NodeStore, { roots, usedBytes }: Manifest, onProgress?: Progress): Steps<number> {
+export function* readEverything(nodes: NodeStore, { roots, usedBytes }: Manifest, onProgress?: OnScanProgress): Steps<number> {
   let [entries, bytes] = [0, 0]
   for (const table of TABLES) {
     for (const scanned of scanTable(nodes, roots, table)) {

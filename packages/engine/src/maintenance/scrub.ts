@@ -1,4 +1,4 @@
-import { hasCode, type Progress } from '../context.js'
+import { hasCode, type OnScanProgress } from '../context.js'
 import { MANIFEST, type Manifest, readManifest } from '../files/manifest.js'
 import type { State } from '../state.js'
 import type { Reclaimer } from './reclaimer.js'
@@ -12,7 +12,7 @@ const CHUNKS_PER_READ = 4
  *
  * @throws CORRUPT if live data is damaged.
  */
-export async function scrub(state: State, reclaimer: Reclaimer, check: () => void, onProgress?: Progress): Promise<void> {
+export async function scrub(state: State, reclaimer: Reclaimer, check: () => void, onProgress?: OnScanProgress): Promise<void> {
   const { manifest, context } = state
   const unpin = state.segments.pin()
   let damaged: readonly number[]
@@ -28,7 +28,7 @@ export async function scrub(state: State, reclaimer: Reclaimer, check: () => voi
   if (damaged.length > 0 || !(await isManifestIntact(state, manifest))) await reclaimer.rewrite(({ id }) => damaged.includes(id))
 }
 
-async function damagedSegments({ context, segments }: State, manifest: Manifest, onProgress: Progress): Promise<number[]> {
+async function damagedSegments({ context, segments }: State, manifest: Manifest, onProgress: OnScanProgress): Promise<number[]> {
   const totalBytes = manifest.segments.reduce((sum, { length }) => sum + length, 0)
   const memory = new Uint8Array(CHUNKS_PER_READ * context.limits.chunkBytes)
   const damaged: number[] = []

@@ -1,5 +1,5 @@
 import type { Table, TableReader } from '@balsa/machine/internal'
-import { Context, type EngineFiles, type Progress } from '../context.js'
+import { EngineContext, type EngineFiles, type OnScanProgress } from '../context.js'
 import { findManifest } from '../files/directory.js'
 import type { Manifest } from '../files/manifest.js'
 import { readSpare, recordsIn, spareName } from '../files/spare-file.js'
@@ -8,7 +8,7 @@ import { readBranches, readEverything, type Scanned, scanTable } from './scan.js
 
 /** Opens the newest checkpoint for reading, even if segments are damaged or missing. Returns null if there is none. */
 export async function openStored(files: EngineFiles): Promise<State | null> {
-  const context = new Context(files)
+  const context = new EngineContext(files)
   const manifest = await findManifest(context)
   return manifest === null ? null : State.open(context, manifest, 'salvage')
 }
@@ -29,7 +29,7 @@ export class StoredState {
 
   /** Opens the checkpoint that `manifest` describes, which need not be the current one. */
   static async openAt(files: EngineFiles, manifest: Manifest): Promise<StoredState> {
-    return new StoredState(await State.open(new Context(files), manifest, 'salvage'))
+    return new StoredState(await State.open(new EngineContext(files), manifest, 'salvage'))
   }
 
   /** Makes later reads fall back to the spare files for corrupt branches, which a running engine never does. Keeps the copies in memory. */
@@ -71,7 +71,7 @@ export class StoredState {
   }
 
   /** Reads every entry, and returns their number. @throws CORRUPT or IO_ERROR. */
-  async verify(onProgress?: Progress): Promise<number> {
+  async verify(onProgress?: OnScanProgress): Promise<number> {
     const { context, nodes, manifest } = this.#state
     // Check the file sizes first: on startup the engine refuses a truncated file, even if only garbage was lost.
     await (await State.open(context, manifest, 'check')).segments.close()

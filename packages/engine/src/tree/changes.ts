@@ -1,8 +1,8 @@
-import type { Link } from './node.js'
+import type { NodeLink } from './node.js'
 import type { NodeStore } from './node-store.js'
 
 /** What a version of the tables has changed since it was last frozen for a checkpoint. */
-export class Changes {
+export class TableChanges {
   /** Memory of the nodes that were copied or created. */
   nodeBytes = 0
   /** Bytes appended to value segments. */
@@ -10,7 +10,7 @@ export class Changes {
   /** The change in live value bytes, by segment id. */
   readonly #liveValues = new Map<number, number>()
   /** Nodes that were replaced by copies. An earlier checkpoint may not have written them yet, so their bytes are released in `settle`. */
-  #replaced: Link[] = []
+  #replaced: NodeLink[] = []
 
   get bytes(): number {
     return this.nodeBytes + this.valueBytes
@@ -20,11 +20,11 @@ export class Changes {
     this.#liveValues.set(segment, (this.#liveValues.get(segment) ?? 0) + bytes)
   }
 
-  replaced(link: Link): void {
+  replaced(link: NodeLink): void {
     this.#replaced.push(link)
   }
 
-  absorb(other: Changes): void {
+  absorb(other: TableChanges): void {
     this.nodeBytes += other.nodeBytes
     this.valueBytes += other.valueBytes
     for (const [segment, bytes] of other.#liveValues) this.countValue(segment, bytes)

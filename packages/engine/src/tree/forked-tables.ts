@@ -1,6 +1,6 @@
 import type { ByteString, Table } from '@balsa/machine/internal'
 import { Fifo } from '@balsa/raft/internal'
-import type { Link } from './node.js'
+import type { NodeLink } from './node.js'
 import { memoryOf } from './node-store.js'
 import { Tables } from './tables.js'
 
@@ -9,13 +9,13 @@ import { Tables } from './tables.js'
  * save memory it writes the oldest itself. Like the batch's values, they count as live only once the batch is committed.
  */
 export class ForkedTables extends Tables {
-  readonly #leaves = new Fifo<Link>()
+  readonly #leaves = new Fifo<NodeLink>()
 
   constructor(from: Tables) {
     super(from.nodes, from.freeze(), from.usedBytes)
   }
 
-  addedLeaf(link: Link): void {
+  addedLeaf(link: NodeLink): void {
     this.#leaves.push(link)
   }
 
@@ -32,7 +32,7 @@ export class ForkedTables extends Tables {
   #spill(): void {
     const { changes, nodes } = this
     while (this.#leaves.length * nodes.limits.leafBytes > nodes.limits.dirtyBytes / 2) {
-      const link = this.#leaves.shift() as Link
+      const link = this.#leaves.shift() as NodeLink
       // Skip a leaf that was emptied and removed from the tree.
       if (link.count === 0) continue
       changes.nodeBytes -= memoryOf(link)

@@ -3,13 +3,13 @@ import { ByteWriter, invariant } from '@balsa/raft/internal'
 import { corrupt, type EngineLimits, hasCode } from '../context.js'
 import type { SegmentSet } from '../files/segment-set.js'
 import { Leaf } from './leaf.js'
-import { type Branch, type Link, readBranch, writeBranch } from './node.js'
+import { type Branch, type NodeLink, readBranch, writeBranch } from './node.js'
 
 /** Estimated heap bytes of one child of a branch (link and separator), and of a leaf's wrapper objects. */
 const CHILD_BYTES = 160
 const LEAF_OVERHEAD_BYTES = 256
 
-export const memoryOf = ({ node, length }: Link): number =>
+export const memoryOf = ({ node, length }: NodeLink): number =>
   node instanceof Leaf ? node.bytes.length + LEAF_OVERHEAD_BYTES : length + CHILD_BYTES * (node?.children.length ?? 0)
 
 /**
@@ -21,8 +21,8 @@ export class NodeStore {
   readonly segments: SegmentSet
   readonly limits: EngineLimits
   /** Set during a salvage. Returns the spare file's copy of a branch whose two copies in the segment are unreadable. */
-  findSpare: ((link: Link) => Uint8Array | undefined) | null = null
-  readonly #cached: Link[] = []
+  findSpare: ((link: NodeLink) => Uint8Array | undefined) | null = null
+  readonly #cached: NodeLink[] = []
   readonly #freeLeaves: Leaf[] = []
   readonly #leafCapacity: number
   readonly #writer = new ByteWriter()
@@ -36,15 +36,15 @@ export class NodeStore {
     this.#leafCapacity = this.limits.leafBytes + (this.limits.leafBytes >>> 4)
   }
 
-  leaf(link: Link): Leaf {
+  leaf(link: NodeLink): Leaf {
     return this.#load(link) as Leaf
   }
 
-  branch(link: Link): Branch {
+  branch(link: NodeLink): Branch {
     return this.#load(link) as Branch
   }
 
-  #load(link: Link): Leaf | Branch {
+  #load(link: NodeLink): Leaf | Branch {
     link.wasUsed = link.node !== null
     if (link.node !== null) return link.node
     const node = this.read(link)
@@ -54,11 +54,11 @@ export class NodeStore {
   }
 
   /** Reads a node from its file, bypassing the cache. */
-  read(link: Link): Leaf | Branch {
+  read(link: NodeLink): Leaf | Branch {
     return link.height === 0 ? this.#readLeaf(link) : this.#readBranch(link)
   }
 
-  #readLeaf(link: Link): Leaf {
+  #readLeaf(link: NodeLink): Leaf {
     const leaf = link.length > this.#leafCapacity ? new Leaf(link.length) : this.newLeaf()
     leaf.length = link.length
     this.segments.read(link, leaf.bytes.subarray(0, link.length))
@@ -66,7 +66,7 @@ export class NodeStore {
     return leaf
   }
 
-  #readBranch(link: Link): Branch {
+  #readBranch(link: NodeLink): Branch {
     const bytes = new Uint8Array(link.length)
     try {
       this.segments.read(link, bytes, link.spacing)
@@ -82,7 +82,7 @@ export class NodeStore {
     }
   }
 
-  #malformed({ segment, offset }: Link): Error {
+  #malformed({ segment, offset }: NodeLink): Error {
     return corrupt(this.segments.get(segment).path, `the node at offset ${offset} is malformed`)
   }
 
@@ -100,7 +100,7 @@ export class NodeStore {
    * Returns a node that the caller may change. An unwritten node is copied. A written node needs no copy: it is removed from the cache and
    * handed over, because other versions of the tree can read it from disk again.
    */
-  copyOf(link: Link): Leaf | Branch {
+  copyOf(link: NodeLink): Leaf | Branch {
     const { node } = link
     if (node === null) return this.read(link)
     if (link.isWritten) {
@@ -114,7 +114,7 @@ export class NodeStore {
   }
 
   /** Appends the unwritten nodes of a frozen tree, children first, and counts them as live. */
-  *write(link: Link): Steps<void> {
+  *write(link: NodeLink): Steps<void> {
     if (link.isWritten) return
     if (link.height === 0) return this.#writeLeaf(link)
     const branch = link.node as Branch
@@ -135,29 +135,29 @@ export class NodeStore {
     yield
   }
 
-  #writeLeaf(link: Link): void {
+  #writeLeaf(link: NodeLink): void {
     this.#appendLeaf(link)
     this.#countAndCache(link)
   }
 
   /** Writes a leaf outside a checkpoint, to free its memory. The caller counts it as live. */
-  spill(link: Link): void {
+  spill(link: NodeLink): void {
     this.#appendLeaf(link)
     this.recycle(link.node as Leaf)
     link.node = null
   }
 
-  #appendLeaf(link: Link): void {
+  #appendLeaf(link: NodeLink): void {
     const { bytes, length } = link.node as Leaf
     link.pointTo(this.segments.append('nodes', bytes.subarray(0, length)))
   }
 
-  #countAndCache(link: Link): void {
+  #countAndCache(link: NodeLink): void {
     this.segments.get(link.segment).liveBytes += link.storedBytes
     this.#cache(link)
   }
 
-  #cache(link: Link): void {
+  #cache(link: NodeLink): void {
     this.#evictTo(this.limits.cacheBytes)
     link.cacheSlot = this.#cached.push(link) - 1
     this.#cachedBytes += memoryOf(link)
@@ -166,15 +166,15 @@ export class NodeStore {
   #evictTo(bytes: number): void {
     while (this.#cachedBytes > bytes) {
       this.#hand = (this.#hand + 1) % this.#cached.length
-      const link = this.#cached[this.#hand] as Link
+      const link = this.#cached[this.#hand] as NodeLink
       const { wasUsed } = link
       link.wasUsed = false
       if (!wasUsed) this.evict(link)
     }
   }
 
-  #uncache(link: Link): void {
-    const last = this.#cached.pop() as Link
+  #uncache(link: NodeLink): void {
+    const last = this.#cached.pop() as NodeLink
     if (last !== link) {
       last.cacheSlot = link.cacheSlot
       this.#cached[link.cacheSlot] = last
@@ -184,7 +184,7 @@ export class NodeStore {
   }
 
   /** Frees the memory of a written node. */
-  evict(link: Link): void {
+  evict(link: NodeLink): void {
     const { node } = link
     if (node !== null) this.#uncache(link)
     if (node instanceof Leaf) this.recycle(node)

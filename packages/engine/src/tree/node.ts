@@ -17,11 +17,11 @@ const MAX_NODE_BYTES = 64 * 1024 * 1024
 export interface Branch {
   /** Child `i` holds the keys from `separators[i - 1]` up to, but not including, `separators[i]`. */
   readonly separators: ByteString[]
-  readonly children: Link[]
+  readonly children: NodeLink[]
 }
 
 /** A reference to a node in memory, on disk, or both. All versions of a tree that contain the node share its link. */
-export class Link implements Pointer {
+export class NodeLink implements Pointer {
   /** The segment id, or 0 until a checkpoint has written the node. After that write, `node` is only a cached copy. */
   segment = 0
   offset = 0
@@ -67,7 +67,7 @@ export class Link implements Pointer {
 }
 
 /** The root of each table, in the order of TABLES; null for an empty table. */
-export type Roots = readonly (Link | null)[]
+export type Roots = readonly (NodeLink | null)[]
 
 export function childIndex({ separators }: Branch, key: ByteString): number {
   let low = 0
@@ -79,7 +79,7 @@ export function childIndex({ separators }: Branch, key: ByteString): number {
   return low
 }
 
-export function writeLink(writer: ByteWriter, link: Link): void {
+export function writeLink(writer: ByteWriter, link: NodeLink): void {
   writer.u8(link.height)
   writer.varint(link.count)
   writer.varint(link.segment)
@@ -89,8 +89,8 @@ export function writeLink(writer: ByteWriter, link: Link): void {
   if (link.height > 0) writer.varint(link.spacing)
 }
 
-export function readLink(reader: ByteReader): Link {
-  const link = new Link(reader.u8('height'), reader.varint('count'), null, null)
+export function readLink(reader: ByteReader): NodeLink {
+  const link = new NodeLink(reader.u8('height'), reader.varint('count'), null, null)
   link.pointTo({
     segment: reader.varint('segment'),
     offset: reader.varint('offset'),
@@ -110,12 +110,12 @@ export function writeBranch(writer: ByteWriter, { separators, children }: Branch
       writer.varint(separator.length)
       for (let at = 0; at < separator.length; at++) writer.u8(separator.charCodeAt(at))
     }
-    writeLink(writer, children[index] as Link)
+    writeLink(writer, children[index] as NodeLink)
   }
 }
 
 /** @throws MALFORMED */
-export function readBranch(bytes: Uint8Array, { height, count }: Link): Branch {
+export function readBranch(bytes: Uint8Array, { height, count }: NodeLink): Branch {
   const reader = new ByteReader(bytes, 'branch')
   const branch: Branch = { separators: [], children: [] }
   for (let left = reader.count('children'); left > 0; left--) {
@@ -128,4 +128,4 @@ export function readBranch(bytes: Uint8Array, { height, count }: Link): Branch {
   return branch
 }
 
-export const countOf = (links: readonly Link[]): number => links.reduce((sum, { count }) => sum + count, 0)
+export const countOf = (links: readonly NodeLink[]): number => links.reduce((sum, { count }) => sum + count, 0)

@@ -11,7 +11,7 @@ import {
 } from '@balsa/machine/internal'
 import { HEAD_BYTES, hasHead, headOf, isSinglePointer, pointerOf, readValue, valueLength } from './cell.js'
 import { type Leaf, Position } from './leaf.js'
-import { childIndex, type Link, type Roots } from './node.js'
+import { childIndex, type NodeLink, type Roots } from './node.js'
 import type { NodeStore } from './node-store.js'
 import { SharedRead } from './shared-read.js'
 
@@ -29,7 +29,7 @@ const UNREAD = new Uint8Array(0)
 
 export class TablesReader implements TableReader {
   readonly nodes: NodeStore
-  readonly roots: (Link | null)[]
+  readonly roots: (NodeLink | null)[]
 
   constructor(nodes: NodeStore, roots: Roots) {
     this.nodes = nodes
@@ -37,16 +37,16 @@ export class TablesReader implements TableReader {
   }
 
   /** Every read starts here. Returns null if the table is empty. */
-  protected rootOf(table: Table): Link | null {
+  protected rootOf(table: Table): NodeLink | null {
     return this.roots[TABLE_INDEX[table]] ?? null
   }
 
   /** The leaf that the key belongs in; null if the table is empty. */
-  leafOf(table: Table, key: ByteString): Link | null {
+  leafOf(table: Table, key: ByteString): NodeLink | null {
     let link = this.rootOf(table)
     while (link !== null && link.height > 0) {
       const branch = this.nodes.branch(link)
-      link = branch.children[childIndex(branch, key)] as Link
+      link = branch.children[childIndex(branch, key)] as NodeLink
     }
     return link
   }
@@ -124,7 +124,7 @@ export class TablesReader implements TableReader {
   }
 
   /** The number of keys below `bound`. */
-  #rank(link: Link, bound: ByteString | null): number {
+  #rank(link: NodeLink, bound: ByteString | null): number {
     if (bound === null) return link.count
     if (bound === '') return 0
     if (link.height === 0) {
@@ -134,11 +134,11 @@ export class TablesReader implements TableReader {
     const branch = this.nodes.branch(link)
     const index = childIndex(branch, bound)
     let rank = 0
-    for (let before = 0; before < index; before++) rank += (branch.children[before] as Link).count
-    return rank + this.#rank(branch.children[index] as Link, bound)
+    for (let before = 0; before < index; before++) rank += (branch.children[before] as NodeLink).count
+    return rank + this.#rank(branch.children[index] as NodeLink, bound)
   }
 
-  #walk(link: Link | null, from: ByteString, to: ByteString | null, visitor: Visitor): void {
+  #walk(link: NodeLink | null, from: ByteString, to: ByteString | null, visitor: Visitor): void {
     if (link === null) return
     if (link.height === 0) return this.#walkLeaf(link, from, to, visitor)
     const branch = this.nodes.branch(link)
@@ -146,11 +146,11 @@ export class TablesReader implements TableReader {
     const last = to === null ? branch.children.length - 1 : childIndex(branch, to)
     for (let step = 0; step <= last - first && visitor.left > 0; step++) {
       const index = visitor.reverse ? last - step : first + step
-      this.#walk(branch.children[index] as Link, index === first ? from : '', index === last ? to : null, visitor)
+      this.#walk(branch.children[index] as NodeLink, index === first ? from : '', index === last ? to : null, visitor)
     }
   }
 
-  #walkLeaf(link: Link, from: ByteString, to: ByteString | null, visitor: Visitor): void {
+  #walkLeaf(link: NodeLink, from: ByteString, to: ByteString | null, visitor: Visitor): void {
     if (visitor.left <= 0) return
     const leaf = this.nodes.leaf(link)
     const end = visitor.reverse ? this.#rank(link, to) : 0

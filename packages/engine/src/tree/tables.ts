@@ -23,11 +23,11 @@ import {
   TAG_BYTES,
   valueLength,
 } from './cell.js'
-import { Changes } from './changes.js'
-import type { Link, Roots } from './node.js'
+import { TableChanges } from './changes.js'
+import type { NodeLink, Roots } from './node.js'
 import type { NodeStore } from './node-store.js'
 import { TABLE_INDEX, TablesReader } from './tables-reader.js'
-import { TreeEditor, type Version } from './tree-editor.js'
+import { TreeEditor, type TreeVersion } from './tree-editor.js'
 
 /** Other tables inline values this many times longer than `current` does: theirs are rewritten often, and never move to the history. */
 const OTHER_INLINE_FACTOR = 8
@@ -39,9 +39,9 @@ const MAX_SCRATCH_BYTES = 2 * 1024 * 1024
  * Safety: its content leaves it only through `rootOf` (a read) and `freeze` (a checkpoint, snapshot or open batch). Both make the deferred
  * writes first, so nothing sees a batch without them.
  */
-export class Tables extends TablesReader implements SharingBatch, Version {
+export class Tables extends TablesReader implements SharingBatch, TreeVersion {
   owner: object = {}
-  changes: Changes = new Changes()
+  changes: TableChanges = new TableChanges()
   /** Bytes of all leaves and values. */
   usedBytes: number
   readonly editors: Readonly<Record<Table, TreeEditor>> = perTable((table) => new TreeEditor(this, TABLE_INDEX[table]))
@@ -62,7 +62,7 @@ export class Tables extends TablesReader implements SharingBatch, Version {
     return [...this.roots]
   }
 
-  protected override rootOf(table: Table): Link | null {
+  protected override rootOf(table: Table): NodeLink | null {
     if (isDeferrable(table)) this.#writeDeferred()
     return super.rootOf(table)
   }
@@ -73,9 +73,9 @@ export class Tables extends TablesReader implements SharingBatch, Version {
     deferred?.(this)
   }
 
-  takeChanges(): Changes {
+  takeChanges(): TableChanges {
     const { changes } = this
-    this.changes = new Changes()
+    this.changes = new TableChanges()
     return changes
   }
 

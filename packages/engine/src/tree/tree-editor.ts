@@ -1,19 +1,19 @@
 import type { ByteString } from '@balsa/machine/internal'
-import type { Changes } from './changes.js'
+import type { TableChanges } from './changes.js'
 import { Leaf, Position } from './leaf.js'
-import { type Branch, childIndex, countOf, Link } from './node.js'
+import { type Branch, childIndex, countOf, NodeLink } from './node.js'
 import { memoryOf, type NodeStore } from './node-store.js'
 
 /** The version of the tables that an editor changes. */
-export interface Version {
+export interface TreeVersion {
   readonly nodes: NodeStore
-  readonly roots: (Link | null)[]
-  readonly changes: Changes
+  readonly roots: (NodeLink | null)[]
+  readonly changes: TableChanges
   /** The version's ownership token, replaced at each freeze. A node with a different token is copied before it is changed. */
   readonly owner: object
   usedBytes: number
   /** Called for each leaf that is created or copied. */
-  addedLeaf?(link: Link): void
+  addedLeaf?(link: NodeLink): void
 }
 
 /** A node may exceed its size limit to hold this many keys, so that a tree of long keys stays shallow. */
@@ -29,14 +29,14 @@ export class TreeEditor {
   /** The leaf that `seek` has reached. This version owns it and may change it in place. */
   leaf: Leaf = NO_LEAF
   readonly position: Position = new Position()
-  readonly #version: Version
+  readonly #version: TreeVersion
   readonly #table: number
   /** By height: the links from the leaf up to the root, and the child taken at each branch. */
-  readonly #path: Link[] = []
+  readonly #path: NodeLink[] = []
   readonly #taken: number[] = []
   #key: ByteString | null = null
 
-  constructor(version: Version, table: number) {
+  constructor(version: TreeVersion, table: number) {
     this.#version = version
     this.#table = table
   }
@@ -67,7 +67,7 @@ export class TreeEditor {
       const index = childIndex(branch, key)
       this.#path[link.height] = link
       this.#taken[link.height] = index
-      link = this.#own(branch.children[index] as Link)
+      link = this.#own(branch.children[index] as NodeLink)
       branch.children[index] = link
     }
     this.#path[0] = link
@@ -76,7 +76,7 @@ export class TreeEditor {
     return this.position.isFound
   }
 
-  #own(link: Link): Link {
+  #own(link: NodeLink): NodeLink {
     const { owner, changes, nodes } = this.#version
     if (link.owner === owner && !link.isWritten) return link
     const copy = this.#link(link.height, link.count, nodes.copyOf(link))
@@ -85,8 +85,8 @@ export class TreeEditor {
     return copy
   }
 
-  #link(height: number, count: number, node: Leaf | Branch): Link {
-    const link = new Link(height, count, node, this.#version.owner)
+  #link(height: number, count: number, node: Leaf | Branch): NodeLink {
+    const link = new NodeLink(height, count, node, this.#version.owner)
     this.#version.changes.nodeBytes += memoryOf(link)
     if (height === 0) this.#version.addedLeaf?.(link)
     return link
@@ -120,7 +120,7 @@ export class TreeEditor {
   finish(): void {
     const { leaf } = this
     const { nodes } = this.#version
-    const link = this.#path[0] as Link
+    const link = this.#path[0] as NodeLink
     const maxBytes = Math.max(nodes.limits.leafBytes, MIN_KEYS_PER_NODE * (this.#key as ByteString).length)
     if (link.count < 2 || (leaf.length <= maxBytes && link.count <= nodes.limits.fanout)) return
     const index = splitIndex(link.count, this.position.index)
@@ -132,7 +132,7 @@ export class TreeEditor {
     this.#key = null
   }
 
-  #addSibling(left: Link, separator: ByteString, right: Link): void {
+  #addSibling(left: NodeLink, separator: ByteString, right: NodeLink): void {
     const height = left.height + 1
     const parent = this.#path[height]
     left.count -= right.count
@@ -164,7 +164,7 @@ export class TreeEditor {
 
   #removeEmptyNodes(): void {
     const { roots, nodes, changes } = this.#version
-    changes.nodeBytes -= memoryOf(this.#path[0] as Link)
+    changes.nodeBytes -= memoryOf(this.#path[0] as NodeLink)
     nodes.recycle(this.leaf)
     const parent = this.#path.find(({ count }) => count > 0)
     if (parent === undefined) {
@@ -175,8 +175,8 @@ export class TreeEditor {
     const taken = this.#taken[parent.height] as number
     children.splice(taken, 1)
     separators.splice(Math.max(0, taken - 1), 1)
-    let root = roots[this.#table] as Link
-    while (root.height > 0 && (root.node as Branch).children.length === 1) root = this.#own((root.node as Branch).children[0] as Link)
+    let root = roots[this.#table] as NodeLink
+    while (root.height > 0 && (root.node as Branch).children.length === 1) root = this.#own((root.node as Branch).children[0] as NodeLink)
     roots[this.#table] = root
   }
 }

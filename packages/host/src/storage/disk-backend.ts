@@ -18,7 +18,7 @@ import { freeDiskBytes } from '../fs/disk-space.js'
 import { openConverted } from '../legacy/conversion.js'
 import { engineFiles } from './engine-files.js'
 import type { DiskBackendOptions } from './disk-options.js'
-import type { Progress } from '../legacy/lmdb/lmdb-reader.js'
+import type { OnLmdbProgress } from '../legacy/lmdb/lmdb-reader.js'
 import { OlderReleases } from '../legacy/older-releases.js'
 import { Scrub } from './scrub.js'
 import { thenClose } from './then-close.js'
@@ -126,11 +126,11 @@ export class DiskBackend extends ReadThrough implements Backend {
   }
 
   /** Verifies all data files while reads and writes continue. Corruption fails the backend and rejects with CORRUPT. */
-  verify(onProgress?: Progress): Promise<void> {
+  verify(onProgress?: OnLmdbProgress): Promise<void> {
     return this.#verify('request', onProgress)
   }
 
-  async #verify(occasion: 'scrub' | 'request', onProgress?: Progress): Promise<void> {
+  async #verify(occasion: 'scrub' | 'request', onProgress?: OnLmdbProgress): Promise<void> {
     const [startMs, appliedIndex] = [performance.now(), this.durableIndex]
     await this.#engine.verify(onProgress)
     const ms = performance.now() - startMs

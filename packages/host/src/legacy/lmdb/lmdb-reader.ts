@@ -11,7 +11,7 @@ import { RawFile } from './raw-file.js'
 import { BUFFERED_TABLE, CHANGE_BUFFER, LONG_KEYS, STAGED } from './schema.js'
 import { entriesWithPrefix } from './tree-walk.js'
 
-export type Progress = (bytes: number, totalBytes: number) => void
+export type OnLmdbProgress = (bytes: number, totalBytes: number) => void
 
 const READ_AHEAD_BYTES = 4 * 1024 * 1024
 
@@ -48,7 +48,7 @@ export class LmdbReader {
 
   /** Checks structure, checksums and digests in time slices. With `toleratesBadValues`, damaged values pass, and `scan` reports them. */
   async verify(
-    onProgress?: Progress,
+    onProgress?: OnLmdbProgress,
     { toleratesBadValues = false }: { readonly toleratesBadValues?: boolean } = {},
   ): Promise<FileContents> {
     // Ignore read-ahead errors, because an unreadable sector matters only if a table uses it.
@@ -101,7 +101,7 @@ export class LmdbReader {
   }
 
   /** Replaces the contents of `backend`, which reaches this file's applied index only once the copy is complete. */
-  async copyTo(backend: Backend, onProgress?: Progress): Promise<void> {
+  async copyTo(backend: Backend, onProgress?: OnLmdbProgress): Promise<void> {
     const { totalBytes, state } = this.check
     const [replacement, slice, bytesBefore] = [backend.replace(), new Slice(), this.file.bytesRead]
     try {

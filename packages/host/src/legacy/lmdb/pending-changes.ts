@@ -21,7 +21,7 @@ import type { RawFile } from './raw-file.js'
 import { BUFFERED_TABLE } from './schema.js'
 import { entriesWithPrefix } from './tree-walk.js'
 
-export interface Change {
+export interface LmdbChange {
   readonly table: Table
   readonly key: ByteString
   /** Null for a deletion. */
@@ -37,11 +37,11 @@ const HEAD_BYTES = 8
 const CHUNK_NUMBER_BYTES = 8
 
 /** Yields each key's newest buffered change, in key order. It holds one partition in memory at a time; the writer limited their size. */
-export function* bufferedChanges(file: RawFile, tree: Tree): Generator<Change, undefined> {
+export function* bufferedChanges(file: RawFile, tree: Tree): Generator<LmdbChange, undefined> {
   if (tree.entries === 0) return
   const { partitions } = JSON.parse(bufferRecord(file, tree, 'directory').toString()) as BufferDirectory
   for (const { id, blocks } of partitions) {
-    const newest = new Map<ByteString, Change>()
+    const newest = new Map<ByteString, LmdbChange>()
     for (let block = 0; block < blocks; block++)
       for (const change of decodeBlock(bufferRecord(file, tree, `${id}/block/${block}`))) newest.set(change.key, change)
     yield* [...newest.values()].sort((a, b) => (a.key < b.key ? -1 : 1))
@@ -58,7 +58,7 @@ function bufferRecord(file: RawFile, { root, depth }: Tree, name: string): Buffe
   return bytes
 }
 
-function* decodeBlock(block: Buffer): Generator<Change, void> {
+function* decodeBlock(block: Buffer): Generator<LmdbChange, void> {
   for (let at = 0; at < block.length; ) {
     const keyEnd = at + HEAD_BYTES + block.readUInt16LE(at + 2)
     const end = keyEnd + block.readUInt32LE(at + 4)
@@ -69,7 +69,7 @@ function* decodeBlock(block: Buffer): Generator<Change, void> {
 }
 
 /** Yields the staged changes one chunk at a time, in the order in which they were made. */
-export function* stagedChanges(file: RawFile, { root, depth }: Tree): Generator<readonly Change[], void> {
+export function* stagedChanges(file: RawFile, { root, depth }: Tree): Generator<readonly LmdbChange[], void> {
   const parts: Uint8Array[] = []
   let chunk = ''
   for (const leaf of entriesWithPrefix(file, root, depth, '')) {
@@ -80,8 +80,8 @@ export function* stagedChanges(file: RawFile, { root, depth }: Tree): Generator<
   yield decodeChunk(parts)
 }
 
-function decodeChunk(parts: readonly Uint8Array[]): Change[] {
-  const changes: Change[] = []
+function decodeChunk(parts: readonly Uint8Array[]): LmdbChange[] {
+  const changes: LmdbChange[] = []
   for (const reader = new ByteReader(new Uint8Array(Buffer.concat(parts)), 'staged changes'); reader.remaining > 0; ) {
     const table = TABLES[reader.u8('table')] ?? reader.fail('table', 'unknown')
     const [kind, key] = [reader.u8('kind'), keyToString(reader.bytes('key'))]
