@@ -8,7 +8,7 @@ import type { ByteString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
 import { type Counters, readCounters } from '../mvcc/counters.js'
 import { HistoryBlock } from '../mvcc/history-block.js'
-import { decodeLease, dueMs, type Lease } from '../mvcc/leases.js'
+import { decodeLease, dueMs, type StoredLease } from '../mvcc/leases.js'
 import { VersionReader } from '../mvcc/reader.js'
 import { decodeRecord } from '../mvcc/record.js'
 import type { KeyRecord } from '../model/key-record.js'
@@ -71,7 +71,7 @@ export class StateExport {
   }
 
   /** Yields the leases by unsigned id. An import restarts each TTL, so the lease of an expiring key gets its remaining time as its TTL. */
-  *leases(): Generator<Lease> {
+  *leases(): Generator<StoredLease> {
     const timeMs = storedTimeMs(this.#tables) ?? 0
     for (const { key, value } of allOf(this.#tables, 'leases', PAGE_ENTRIES)) {
       const lease = decodeLease(leaseAt(key, 0), value)

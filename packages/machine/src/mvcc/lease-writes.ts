@@ -18,7 +18,7 @@ import {
   isEnough,
   KEY_TIME,
   keysOfLease,
-  type Lease,
+  type StoredLease,
   type LeaseClock,
   leaseOf,
   leasesInClusterTime,
@@ -127,7 +127,7 @@ export class LeaseWrites {
   }
 
   /** Grants a lease with the id `wanted`, or chooses an id if that is 0n. Returns null if the id is taken. */
-  grant(wanted: bigint, ttlMs: number, index: number, timeMs: number): Lease | null {
+  grant(wanted: bigint, ttlMs: number, index: number, timeMs: number): StoredLease | null {
     let id = wanted
     if (id === 0n) for (id = this.#firstId(index); leaseOf(this.#batch, id) !== undefined; ) id += 1n
     const existing = leaseOf(this.#batch, id)
@@ -252,14 +252,14 @@ export class LeaseWrites {
   }
 
   /** Stores a lease. `deadlineMs` is in cluster time, and is converted to key time for the lease of an expiring key. */
-  #set(id: bigint, ttlMs: number, deadlineMs: number, before?: Lease): Lease {
+  #set(id: bigint, ttlMs: number, deadlineMs: number, before?: StoredLease): StoredLease {
     this.#clock.set(deadlineMs)
     const { cluster } = this.#counters
     const shiftMs = isKeyLease(id) && isKeyClockSet(cluster) ? KEY_TIME + downtimeOf(cluster) : 0
     return setLease(this.#batch, id, ttlMs, shiftMs + deadlineMs - ttlMs, before)
   }
 
-  *#end(lease: Lease, timeMs: number, stepKeys: number, expiry: Expiry | null = null): Steps<Deleted> {
+  *#end(lease: StoredLease, timeMs: number, stepKeys: number, expiry: Expiry | null = null): Steps<Deleted> {
     const deleted = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry')
       ? yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys, expiry)
       : endLease(this.#batch, this.#versions, lease, timeMs)

@@ -33,7 +33,7 @@ import type { Steps } from '../scheduling/steps.js'
 import { type ClusterState, downtimeOf } from './cluster-state.js'
 import { FIRST_KEY_LEASE, isKeyLease } from '../model/lease-ids.js'
 
-export interface Lease {
+export interface StoredLease {
   readonly id: bigint
   readonly ttlMs: number
   /** The lease expires after this cluster time. An expiring key's lease may hold KEY_TIME plus a time that counts downtime instead. */
@@ -45,7 +45,7 @@ const EMPTY = new Uint8Array(0)
 const DEADLINE_BYTES = 8
 const writer = new ByteWriter(32)
 
-function encodeLease(lease: Lease): Uint8Array {
+function encodeLease(lease: StoredLease): Uint8Array {
   writer.reset()
   writer.varint(lease.ttlMs)
   writer.varint(lease.deadlineMs)
@@ -53,17 +53,17 @@ function encodeLease(lease: Lease): Uint8Array {
 }
 
 /** Throws MALFORMED for invalid bytes. */
-export function decodeLease(id: bigint, bytes: Uint8Array): Lease {
+export function decodeLease(id: bigint, bytes: Uint8Array): StoredLease {
   const reader = new ByteReader(bytes, 'lease')
   const lease = { id, ttlMs: reader.varint('ttlMs'), deadlineMs: reader.varint('deadlineMs') }
   reader.end()
   return lease
 }
 
-const deadlineKey = ({ id, deadlineMs }: Lease): string => u64Key(deadlineMs) + leaseKey(id)
+const deadlineKey = ({ id, deadlineMs }: StoredLease): string => u64Key(deadlineMs) + leaseKey(id)
 
 /** Returns the stored lease even if it is overdue, or undefined if there is none. */
-export function leaseOf(tables: TableReader, id: bigint): Lease | undefined {
+export function leaseOf(tables: TableReader, id: bigint): StoredLease | undefined {
   const bytes = tables.get('leases', leaseKey(id))
   if (bytes === undefined) return undefined
   try {
@@ -74,16 +74,16 @@ export function leaseOf(tables: TableReader, id: bigint): Lease | undefined {
 }
 
 /** The deadline in cluster time. */
-export const dueMs = ({ deadlineMs }: Lease, cluster: ClusterState): number =>
+export const dueMs = ({ deadlineMs }: StoredLease, cluster: ClusterState): number =>
   deadlineMs < KEY_TIME ? deadlineMs : deadlineMs - KEY_TIME - downtimeOf(cluster)
 
-export const livingLease = (tables: TableReader, id: bigint, timeMs: number, cluster: ClusterState): Lease | undefined => {
+export const livingLease = (tables: TableReader, id: bigint, timeMs: number, cluster: ClusterState): StoredLease | undefined => {
   const lease = leaseOf(tables, id)
   return lease === undefined || timeMs > dueMs(lease, cluster) ? undefined : lease
 }
 
 /** The deadline in cluster time, extended by the grace period if the lease was live when the cluster restarted. */
-export function expiryMs(lease: Lease, cluster: ClusterState): number {
+export function expiryMs(lease: StoredLease, cluster: ClusterState): number {
   const [deadlineMs, { restartedAtMs, version }] = [dueMs(lease, cluster), cluster]
   if (restartedAtMs === null || deadlineMs < restartedAtMs || (hasRule(version, 'keyExpiry') && isKeyLease(lease.id))) return deadlineMs
   return Math.max(deadlineMs, restartedAtMs + Math.min(lease.ttlMs, LEASE_GRACE_MS))
@@ -183,8 +183,8 @@ export function setLease(
   id: bigint,
   ttlMs: number,
   timeMs: number,
-  before: Lease | undefined = leaseOf(batch, id),
-): Lease {
+  before: StoredLease | undefined = leaseOf(batch, id),
+): StoredLease {
   if (before !== undefined) batch.delete('leaseDeadlines', deadlineKey(before))
   const lease = { id, ttlMs, deadlineMs: timeMs + ttlMs }
   batch.put('leases', leaseKey(id), encodeLease(lease))
@@ -208,7 +208,7 @@ export const isEnough = ({ keys, bytes }: Deleted): boolean =>
  * only this lease's keys, so that a small lease loses all its keys at once. A larger lease remains stored, as overdue, until later commands
  * have deleted its other keys, which keeps every command short.
  */
-export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number): Deleted {
+export function endLease(batch: WriteBatch, versions: VersionWriter, lease: StoredLease, timeMs: number): Deleted {
   const keys = keysOfLease(batch, lease.id, '', LEASE_KEYS_ENDED_PER_COMMAND + 1)
   const deleted = { keys: 0, bytes: 0 }
   for (const key of keys) {
@@ -220,12 +220,12 @@ export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Leas
   return deleted
 }
 
-export function deleteLease(batch: WriteBatch, lease: Lease): void {
+export function deleteLease(batch: WriteBatch, lease: StoredLease): void {
   batch.delete('leaseDeadlines', deadlineKey(lease))
   batch.delete('leases', leaseKey(lease.id))
 }
 
-function close(batch: WriteBatch, lease: Lease, hasKeysLeft: boolean, timeMs: number): void {
+function close(batch: WriteBatch, lease: StoredLease, hasKeysLeft: boolean, timeMs: number): void {
   deleteLease(batch, lease)
   if (!hasKeysLeft) return
   // The lease still has keys. Put it behind the other overdue leases, so that an expired lock does not wait for a million deletions.
@@ -243,7 +243,7 @@ export const fillsRevision = ({ keys, bytes }: Deleted): boolean => keys >= MAX_
 export function* endWholeLease(
   batch: WriteBatch,
   versions: VersionWriter,
-  lease: Lease,
+  lease: StoredLease,
   timeMs: number,
   stepKeys: number,
   expiry: Parameters<VersionWriter['remove']>[2],

@@ -57,12 +57,12 @@ export const pastKey = (key: ByteString, revision: number): ByteString => escape
 /** Returns a `past` table key that sorts before all versions of `key`. */
 export const pastFrom = (key: ByteString): ByteString => escaped(key) + TERMINATOR
 
-export interface Version {
+export interface KeyVersion {
   readonly key: ByteString
   readonly revision: number
 }
 
-export function versionOf(pastTableKey: ByteString): Version {
+export function versionOf(pastTableKey: ByteString): KeyVersion {
   const key = pastTableKey.slice(0, -(REVISION_BYTES + TERMINATOR.length))
   return {
     key: key.includes('\0') ? key.replaceAll(ESCAPED_ZERO, '\0') : key,

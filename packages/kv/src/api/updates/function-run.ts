@@ -3,9 +3,9 @@ import { asUpdateFunction } from '@balsa/raft/internal'
 import type { KeyValue } from '../store-types.js'
 import { isPromise } from '../calls/maybe-promise.js'
 import { copyEntry, predictedEntry } from './predicted-entry.js'
-import { type Changes, type Entries, runUpdater, type Seen, type Update } from './update-attempt.js'
+import { type UpdateChanges, type Entries, runUpdater, type Seen, type Update } from './update-attempt.js'
 
-export type RunOutcome = { readonly changes: Changes } | { readonly error: unknown }
+export type RunOutcome = { readonly changes: UpdateChanges } | { readonly error: unknown }
 
 /** The events of a function that has returned a promise. */
 export interface RunListener {
@@ -41,7 +41,7 @@ export class FunctionRun {
     }
   }
 
-  #await(running: Promise<Changes>, listener: RunListener): void {
+  #await(running: Promise<UpdateChanges>, listener: RunListener): void {
     const end = (outcome: RunOutcome): void => {
       this.outcome = outcome
       listener.onEnd()

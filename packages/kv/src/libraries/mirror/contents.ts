@@ -26,7 +26,7 @@ export const tooLarge = (maxBytes: number): BalsaError =>
   new BalsaError('TOO_LARGE', `the keys of the mirror take more than ${maxBytes} bytes`, { hint: 'Select fewer keys, or raise maxBytes.' })
 
 /** One version of a key. */
-export interface Version {
+export interface MirroredVersion {
   readonly entry: KeyValue
   readonly ttl: KeyTtl | null
 }
@@ -34,10 +34,10 @@ export interface Version {
 /** A put, or a delete if `version` is null. */
 export interface Write {
   readonly key: Uint8Array
-  readonly version: Version | null
+  readonly version: MirroredVersion | null
 }
 
-interface Slot extends Version {
+interface Slot extends MirroredVersion {
   /** The key as a byte string, which sorts in the store's key order. */
   readonly order: string
   /** Whether the last change reported to listeners showed the key as existing. */
@@ -46,14 +46,14 @@ interface Slot extends Version {
 }
 
 /** The changes of one transaction: to all keys, and to those that JSON views list. */
-export type Changes = Record<Scope, MirrorChange[]>
+export type MirrorChanges = Record<Scope, MirrorChange[]>
 export type Scope = 'all' | 'values'
 
 const isIn = (scope: Scope, key: { readonly isInternal: boolean }): boolean => scope === 'all' || !key.isInternal
 const SCOPES = everyOf<Scope>()(['all', 'values'])
 
 export class Contents {
-  readonly listeners = new Set<(changes: Changes) => void>()
+  readonly listeners = new Set<(changes: MirrorChanges) => void>()
   readonly #clock: Clock
   readonly #ttls: KeyTtls
   readonly #maxBytes: number
@@ -104,7 +104,7 @@ export class Contents {
   apply(revision: number, writes: readonly Write[]): void {
     invariant(revision >= this.#revision, 'a mirror never goes back', { revision, current: this.#revision })
     this.#revision = revision
-    const changes: Changes = { all: [], values: [] }
+    const changes: MirrorChanges = { all: [], values: [] }
     for (const { key, version } of writes) {
       const name = nameOf(key)
       const before = this.#remove(name)
@@ -120,7 +120,7 @@ export class Contents {
   }
 
   /** Replaces the contents with a fresh load, and reports the difference to listeners. */
-  replace(revision: number, versions: readonly Version[]): void {
+  replace(revision: number, versions: readonly MirroredVersion[]): void {
     const missing = new Map(this.#slots)
     const writes: Write[] = []
     for (const version of versions) {
@@ -138,11 +138,11 @@ export class Contents {
     for (const name of this.#slots.keys()) this.#remove(name)
   }
 
-  #isVisible({ ttl }: Version, nowMs?: number): boolean {
+  #isVisible({ ttl }: MirroredVersion, nowMs?: number): boolean {
     return ttl === null || (nowMs ?? this.#clock.now()) < ttl.latestMs
   }
 
-  #add(name: string, { entry, ttl }: Version): Slot {
+  #add(name: string, { entry, ttl }: MirroredVersion): Slot {
     const slot: Slot = {
       entry,
       ttl,
@@ -186,7 +186,7 @@ export class Contents {
     this.#notify({ all, values: slot.isInternal ? [] : all })
   }
 
-  #notify(changes: Changes): void {
+  #notify(changes: MirrorChanges): void {
     if (changes.all.length === 0) return
     for (const listener of [...this.listeners]) {
       try {

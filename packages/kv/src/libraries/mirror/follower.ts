@@ -10,7 +10,7 @@ import type { KeyPrefix } from '../../api/views/key-prefix.js'
 import type { CallOptions, KeyValue, Selection, WatchEvent } from '../../api/store-types.js'
 import { forLibrary } from '../../api/calls/watch-limit.js'
 import { CatchUp } from './catch-up.js'
-import { bytesOf, Contents, tooLarge, type Version, type Write } from './contents.js'
+import { bytesOf, Contents, tooLarge, type MirroredVersion, type Write } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'
 import { KeyTtl, KeyTtls } from './key-ttls.js'
 import { entriesOf, pageOf } from '../../api/calls/ranges.js'
@@ -203,7 +203,7 @@ export class Follower {
     const { maxBytes } = this.settings
     const startMs = mirrorClock.now()
     const revision = await this.#storeRevision(this.#noDeadline)
-    const versions: Version[] = []
+    const versions: MirroredVersion[] = []
     let [bytes, steps] = [0, 0]
     const step = (): void => {
       this.#loadSteps = Math.max(this.#loadSteps, ++steps)
@@ -283,7 +283,7 @@ export class Follower {
     return { key: version.entry.key, version }
   }
 
-  #versionOf(entry: KeyValue): Version {
+  #versionOf(entry: KeyValue): MirroredVersion {
     return { entry: this.settings.prefix?.entry(entry) ?? entry, ttl: isKeyLease(entry.lease) ? new KeyTtl(entry.lease) : null }
   }
 
@@ -294,7 +294,7 @@ export class Follower {
     )
   }
 
-  #hiddenIfRevoked(version: Version): Version {
+  #hiddenIfRevoked(version: MirroredVersion): MirroredVersion {
     const { entry } = version
     if (entry.modRevision > (this.#revoked.get(entry.lease) ?? 0)) return version
     return { entry, ttl: Object.assign(new KeyTtl(entry.lease), { latestMs: Number.NEGATIVE_INFINITY }) }

@@ -4,7 +4,7 @@ import { BalsaError, type Clock } from '@balsa/raft'
 import { checkCall } from '../../api/calls/call-options.js'
 import { invalid, toKey } from '../../api/calls/selection.js'
 import { type BytesLike, type CallOptions, type JsonEvent, keyText, type KeyValue } from '../../api/store-types.js'
-import { type Changes, nameOf, type Scope } from './contents.js'
+import { type MirrorChanges, nameOf, type Scope } from './contents.js'
 import type { Follower } from './follower.js'
 import type { JsonMirror, Mirror, MirrorBase, MirrorChange } from './types.js'
 
@@ -48,7 +48,7 @@ abstract class MirrorView<Change> implements MirrorBase<Change> {
     if (typeof listener !== 'function') throw invalid(`onChange: the listener must be a function, not ${typeof listener}`)
     if (this.follower.error !== null) throw this.follower.error
     const { listeners } = this.follower.contents
-    const mapped = ({ [this.scope]: changes }: Changes): void => {
+    const mapped = ({ [this.scope]: changes }: MirrorChanges): void => {
       if (changes.length > 0) listener(changes.map((change) => this.changeOf(change)))
     }
     listeners.add(mapped)
