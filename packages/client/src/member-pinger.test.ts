@@ -35,3 +35,48 @@ it.each(['is frozen', 'hangs up', 'refuses'])('tries the next address of a host 
   await cluster.settle(cluster.client({ endpoints: ['name:1'], dialer }).put('k', 'v', { deadlineMs: 3000 }))
   expect([first.connectionsSeen, first.connections.size]).toEqual([1, 0])
 })
+
+/** A client at the follower `a:1`, which knows that `c:1` leads. */
+async function atFollower() {
+  const cluster = new ScriptedCluster(ENDPOINTS)
+  cluster.advertised = ENDPOINTS
+  for (const member of cluster.members.values()) member.leaderId = 3
+  const client = cluster.client({ atPeerPorts: true })
+  await cluster.settle(client.put('k', 'v'))
+  cluster.leader = 'c:1'
+  cluster.member('c:1').role = 'leader'
+  return { cluster, client, follower: cluster.member('a:1') }
+}
+
+it.each([200, 1000, 3000, 30_000])(
+  'leaves a follower that only reports its status for the leader, with deadlines of %i ms',
+  async (deadlineMs) => {
+    const { cluster, client, follower } = await atFollower()
+    follower.script = ({ type }) => (type === 'status' ? 'serve' : 'ignore')
+    const write = (): Promise<unknown> => client.put('k', 'w', { deadlineMs }).catch(write)
+    await cluster.clock.settled(write(), 3000)
+    expect({ value: cluster.value('k'), connectionsToOther: cluster.member('b:1').connectionsSeen }).toEqual({
+      value: 'w',
+      connectionsToOther: 0,
+    })
+  },
+)
+
+it('stays with a busy follower that keeps serving, however long each write waits', async () => {
+  const { cluster, client, follower } = await atFollower()
+  cluster.leader = 'a:1'
+  const writes = [1, 2, 3, 4].map((seconds) => ({ key: `k${seconds}`, answerAfterMs: 1200 * seconds }))
+  const delays = [...writes]
+  follower.script = ({ type }) => (type === 'write' ? (delays.shift() ?? 'serve') : 'serve')
+  await cluster.settle(Promise.all(writes.map(({ key }) => client.put(key, 'v'))))
+  expect(ENDPOINTS.map((endpoint) => cluster.member(endpoint).connectionsSeen)).toEqual([1, 0, 0])
+})
+
+it('moves no further than to the leader if every write takes seconds', async () => {
+  const { cluster, client } = await atFollower()
+  cluster.script(({ type }) => (type === 'write' ? { answerAfterMs: 4000 } : 'serve'))
+  cluster.member('a:1').script = ({ type }) => (type === 'write' ? 'ignore' : 'serve')
+  for (let write = 0; write < 5; write++) await cluster.settle(client.put('k', 'v'))
+  const writesAt = (endpoint: string) => cluster.member(endpoint).requests.filter(({ type }) => type === 'write').length
+  expect({ other: writesAt('b:1'), leader: writesAt('c:1') }).toEqual({ other: 0, leader: 5 })
+})

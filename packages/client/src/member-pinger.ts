@@ -1,6 +1,7 @@
 /**
  * Distinguishes a slow member from a dead one by requesting its status when a connection is quiet. A slow member still has the client's
  * writes, and resending them would slow it further. A frozen member keeps its connections open, so its watches would stay silent.
+ * A follower with a broken link to the leader responds to pings but serves nothing, so only results count as service.
  */
 import type { MemberStatus } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
@@ -10,11 +11,19 @@ import type { ServerConnection } from './connection.js'
 export const MIN_BYTES_PER_MS = 512
 /** Pings per attempt timeout. With several, a reply can arrive before the attempt times out, so pinging does not delay a failover. */
 const PINGS_PER_TIMEOUT = 3
+/** Reads or writes may wait this many attempt timeouts without any result before the client prefers the leader. A lock outlasts that. */
+const UNSERVED_TIMEOUTS = 4
 const MIN_WATCH_CHECK_MS = 1000
 /** A connection with watches closes after this many checks without a ping reply. Unlike a time, a count tolerates a blocked event loop. */
 const MAX_UNANSWERED_CHECKS = 2
 /** A handshake takes several event-loop iterations. These checks take one each, and half an attempt timeout in all if the loop is free. */
 const HANDSHAKE_CHECKS = 10
+
+/** How long requests of one kind have waited since the last result of that kind. Overlapping waits count once. */
+interface Wait {
+  totalMs: number
+  untilMs: number
+}
 
 export class MemberPinger {
   readonly #connection: ServerConnection
@@ -24,6 +33,10 @@ export class MemberPinger {
   #writeTimer: Timer | null = null
   #watchTimer: Timer | null = null
   #handshakeTimer: Timer | null = null
+  /** Kept apart, because a follower whose forwarded writes are lost may still serve reads. */
+  readonly #waits: Record<'read' | 'write', Wait> = { read: { totalMs: 0, untilMs: -Infinity }, write: { totalMs: 0, untilMs: -Infinity } }
+  /** When the client last left this member for the leader. */
+  leftMs = -Infinity
   #respondedMs = -Infinity
   #status: MemberStatus | null = null
 
@@ -51,6 +64,32 @@ export class MemberPinger {
   awaitHandshake(checks: number = HANDSHAKE_CHECKS): void {
     const intervalMs = this.#attemptTimeoutMs / (2 * HANDSHAKE_CHECKS)
     this.#handshakeTimer = checks === 0 ? null : this.#clock.setTimer(intervalMs, () => this.awaitHandshake(checks - 1))
+  }
+
+  /** Whether the member has long served no read, or no write, that needs a quorum. */
+  get isUnserved(): boolean {
+    const limitMs = Math.max(UNSERVED_TIMEOUTS * this.#attemptTimeoutMs, this.#connection.commandBytes / MIN_BYTES_PER_MS)
+    return Math.max(this.#waits.read.totalMs, this.#waits.write.totalMs) >= limitMs && !this.#connection.isReceiving
+  }
+
+  served(kind: 'read' | 'write'): void {
+    this.#waits[kind].totalMs = 0
+    this.#waits[kind].untilMs = this.#clock.now()
+  }
+
+  /** Records that a request has had no result since `sinceMs`. The waits of calls with short deadlines add up. */
+  waited(kind: 'read' | 'write', sinceMs: number): void {
+    const wait = this.#waits[kind]
+    const nowMs = this.#clock.now()
+    wait.totalMs += Math.max(0, nowMs - Math.max(sinceMs, wait.untilMs))
+    wait.untilMs = nowMs
+    if (this.isUnserved) this.#ping()
+  }
+
+  left(): void {
+    this.leftMs = this.#clock.now()
+    this.served('read')
+    this.served('write')
   }
 
   writeSent(): void {

@@ -55,6 +55,7 @@ export class ScriptedMember {
   pieces = 0
   /** The leader in status responses. */
   leaderId: number | null = null
+  role: MemberStatus['role'] = 'follower'
   script: (request: DecodedRequest) => Reaction = () => 'serve'
   hint: () => string = () => this.cluster.leader ?? ''
   welcome: Partial<Welcome> = {}
@@ -214,7 +215,7 @@ export class ScriptedMember {
       memberId: 1,
       name: this.endpoint,
       version: '0',
-      role: 'follower' as const,
+      role: this.role,
       term: 1,
       leaderId: this.leaderId,
     }
