@@ -29,6 +29,7 @@ const CLUSTER_TIME: Field = { leftOut: 'Cluster time is copied into entries, and
 const STALE_READS: Field = { leftOut: 'It only bounds the age of stale reads, which are not searched.' }
 const RETRIES: Field = { leftOut: 'It has no effect while `retryMs` is 0.' }
 const BYTES: Field = { leftOut: 'It only counts bytes, and the few entries of a search reach no limit.' }
+const BLOCKED: Field = { leftOut: 'It has no effect unless the driver reports a better leader, and no search does.' }
 const REPORTED: Field = { leftOut: 'It is only reported to the driver.' }
 
 const pacing = (field: Field): Field => ({
@@ -98,6 +99,7 @@ const PROGRESS: Field = {
       },
     },
     retry: RETRIES,
+    delivery: BLOCKED,
     catchUp: {
       fields: {
         rounds: catchUp('value'),
@@ -126,6 +128,7 @@ const LEADERSHIP: Field = {
     uncommittedBytes: BYTES,
     unsyncedCommit: pacing({ fields: { index: 'value', sinceMs: 'time' } }),
     transfer: TRANSFER,
+    betterLeader: BLOCKED,
     quorumUntilMs: stickiness('deadline'),
     change: REPORTED,
     retiresAtMs: 'deadline',
@@ -172,6 +175,7 @@ const STATE: Field = {
     startedMs: { leftOut: 'Only leases read it.', unless: [({ options }) => options.leaseReads !== null, 'time'] },
     nowMs: { leftOut: 'Each step sets it, and the other times are compared by their distance from now.' },
     effects: { leftOut: 'The driver empties it after each step.' },
+    abstainsUntilMs: BLOCKED,
     term: 'value',
     votedFor: 'value',
     log: LOG,

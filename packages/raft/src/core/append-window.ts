@@ -9,6 +9,10 @@ export class AppendWindow {
     return this.#appends.length
   }
 
+  get bytes(): number {
+    return this.#bytes
+  }
+
   isFull(maxMessages: number, maxBytes: number): boolean {
     return this.#appends.length >= maxMessages || this.#bytes >= maxBytes
   }

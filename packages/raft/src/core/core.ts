@@ -1,5 +1,6 @@
 import { invariant } from '../base/errors.js'
 import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
+import { blockedVoters } from './blocked-peers.js'
 import type { Effects, Input, RecoveredState, Role } from './effects.js'
 import { becomeFollower, campaign, isSticky, refuseVote, resetElectionTimer } from './election.js'
 import { leaderDeadlineMs } from './leader.js'
@@ -124,6 +125,12 @@ export class RaftCore {
     this.#state.isDiskStalled = isStalled
   }
 
+  /** Names a member whose links carry entries, while this leader's do not. The leader steps down when that member next responds. */
+  reportBetterLeader(id: MemberId): void {
+    const { leadership, nowMs } = this.#state
+    if (leadership !== null) leadership.betterLeader = { id, untilMs: nowMs + leadership.timeout.maxMs }
+  }
+
   termAt(index: LogIndex): Term | null {
     return this.#state.log.termAt(index)
   }
@@ -193,6 +200,11 @@ export class RaftCore {
   /** The silent voters without which this member cannot be elected, because a witness refuses it. */
   get awaitedVoters(): readonly MemberId[] {
     return this.#state.awaitedVoters
+  }
+
+  /** The voters that respond to this leader's heartbeats, but have long acknowledged nothing that it sends. */
+  get blockedVoters(): readonly MemberId[] {
+    return blockedVoters(this.#state)
   }
 
   get uncommittedBytes(): number {

@@ -39,6 +39,7 @@ export function followLeader(state: CoreState, leaderId: MemberId): void {
   if (state.role !== 'follower' || state.leaderId !== leaderId) {
     changeRole(state, 'follower', leaderId, `follows ${leaderId}`)
   }
+  state.abstainsUntilMs = -Infinity
   state.stickiness.promisedTo = leaderId
   state.stickiness.promisedUntilMs = state.nowMs + state.options.electionTimeoutMs
   resetElectionTimer(state)
@@ -87,6 +88,7 @@ function refuseForwardedReads(state: CoreState): void {
 export function campaign(state: CoreState, reason: string): void {
   if (!state.promotable) return
   resetElectionTimer(state)
+  if (state.nowMs < state.abstainsUntilMs) return
   if (state.options.preVote) becomePreCandidate(state, reason)
   else becomeCandidate(state, null, reason)
 }

@@ -34,6 +34,7 @@ export function becomeLeader(state: CoreState): void {
     uncommittedBytes: 0,
     unsyncedCommit: null,
     transfer: null,
+    betterLeader: null,
     // The round-trip times are unknown until the first responses, so start with the longest timeout.
     quorumUntilMs: state.nowMs + timeout.maxMs,
     change: null,

@@ -51,6 +51,20 @@ interface ReadState {
   fresh: Freshness | null
 }
 
+/** Whether entries and chunks reach a follower: see blocked-peers.ts. */
+interface Delivery {
+  /** A number that changes whenever the follower acknowledges an entry or a chunk. */
+  position: number
+  /** How long the follower has responded to heartbeats at this position, with messages in flight. */
+  waitedMs: number
+  /** The size of those messages, and of those at the previous position. */
+  bytes: number
+  previousBytes: number
+  /** The size of the latest probe. */
+  probeBytes: number
+  isBlocked: boolean
+}
+
 /** The retransmission timer for one follower: see retry.ts. */
 interface RetryState {
   /** When to resend unacknowledged requests, or Infinity. */
@@ -96,6 +110,7 @@ export class Progress {
 
   readonly pacing: Pacing
   readonly retry: RetryState = { atMs: Infinity, count: 0 }
+  readonly delivery: Delivery = { position: 0, waitedMs: 0, bytes: 0, previousBytes: 0, probeBytes: 0, isBlocked: false }
   readonly catchUp: CatchUp = new CatchUp()
   readonly roundTrip: RoundTrip = new RoundTrip()
   readonly reads: ReadState = { confirmedRound: 0, isPrompt: false, stamp: 0, fresh: null }

@@ -1,6 +1,7 @@
 import type { Entry, LogIndex, Term } from '../base/types.js'
 import { asIndex } from '../base/types.js'
 import type { AppendEntriesResponse, AppendRejection, HeartbeatResponse } from './messages.js'
+import { measureDelivery, recordLoss, yieldToBetterLeader } from './blocked-peers.js'
 import { transferIfFull } from './full-disk.js'
 import { startRoundIfDue } from './lease.js'
 import { delayIfSpare, mustWait } from './pacing.js'
@@ -102,6 +103,7 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
   progress.pacing.appendAtMs = Infinity
   progress.pacing.notifyAtMs = Infinity
   progress.pacing.sentCommit = asIndex(Math.max(progress.pacing.sentCommit, Math.min(state.commitIndex, lastSent)))
+  if (progress.state === 'probe' && !progress.probeSent) progress.delivery.probeBytes = payloadBytes(entries)
   if (progress.state === 'probe') progress.probeSent = true
   else if (entries.length > 0) progress.sent(lastSent, payloadBytes(entries))
   startRetryTimer(state, progress)
@@ -147,6 +149,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
   recordResponse(state, progress)
   confirmRound(state, leadership, progress, message)
   if (message.rejected !== null) {
+    if (progress.state === 'replicate') recordLoss(state, progress)
     if (backUpNextIndex(state, progress, message.rejected)) replicate(state, progress, true)
     return
   }
@@ -155,6 +158,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
   const hasAdvanced = progress.acknowledged(message.matchIndex, state.commitIndex)
   // A delayed acknowledgement must not end a probe: each one would make the leader send its whole window again.
   const endsProbe = progress.state === 'probe' && message.matchIndex >= progress.matchIndex
+  if (endsProbe && !hasAdvanced) recordLoss(state, progress)
   if (endsProbe || (progress.state === 'snapshot' && progress.matchIndex >= (progress.sending?.meta.index ?? Infinity))) {
     startReplicating(state, progress)
   }
@@ -204,6 +208,8 @@ function backUpNextIndex(state: CoreState, progress: Progress, rejection: Append
 }
 
 export function handleHeartbeatResponse(state: CoreState, leadership: Leadership, progress: Progress, message: HeartbeatResponse): void {
+  if (yieldToBetterLeader(state, leadership, progress)) return
+  measureDelivery(state, progress)
   recordResponse(state, progress)
   confirmRound(state, leadership, progress, message)
   progress.roundTrip.responded(message.round, state.nowMs, leadership.timeout.maxMs)

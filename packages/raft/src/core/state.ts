@@ -34,6 +34,8 @@ export interface Leadership {
   retiresAtMs: number | null
   /** The leadership transfer in progress. A round above `untilRound` tells followers that it was aborted. */
   transfer: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number; readonly untilRound: number } | null
+  /** The member for which the leader steps down at its next response, unless the report is outdated by then (blocked-peers.ts). */
+  betterLeader: { readonly id: MemberId; readonly untilMs: number } | null
   /** The latest confirmed round, followed by the unconfirmed ones. */
   readonly rounds: RoundRecord[]
   /** The latest round whose confirmation has been processed. */
@@ -150,6 +152,8 @@ export class CoreState {
   /** The driver's assessment of this member's disk and event loop. */
   health: Health = 'unknown'
   isDiskStalled = false
+  /** After stepping down for a better leader, this member does not campaign until this time, or until it follows a leader. */
+  abstainsUntilMs = -Infinity
   /** The transfer for which this member stepped down, kept until it learns who the new leader is. */
   pendingTransfer: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
 

@@ -3,6 +3,7 @@ import type { Clock } from '../ports/clock.js'
 import type { MemberId } from '../base/types.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { EventHub } from './events.js'
+import { FormerLeaders } from './former-leaders.js'
 import type { Reach } from './reach.js'
 import { type SlownessPolicy, SlownessMeter, TransferDecider } from './slowness.js'
 import type { TransferTable } from './transfers.js'
@@ -24,11 +25,13 @@ export class AutomaticTransfer {
   readonly #parts: AutomaticTransferParts
   readonly #meter: SlownessMeter
   readonly #decider: TransferDecider
+  readonly #formerLeaders: FormerLeaders
 
   constructor(parts: AutomaticTransferParts, policy: SlownessPolicy) {
     this.#parts = parts
     this.#meter = new SlownessMeter(policy, parts.clock.now())
     this.#decider = new TransferDecider(policy)
+    this.#formerLeaders = new FormerLeaders(parts.core, policy)
   }
 
   /** Called when a log write starts. Writes complete in order. */
@@ -47,12 +50,14 @@ export class AutomaticTransfer {
   /** Called after each iteration of the driver. */
   update(nowMs: number): void {
     const { core, reach } = this.#parts
-    const better = core.role === 'leader' ? reach.betterLeader(nowMs) : null
+    if (core.role === 'follower' && core.leaderId !== null) this.#formerLeaders.follows(core.leaderId, nowMs)
+    const better = core.role === 'leader' ? reach.betterLeader(nowMs, this.#formerLeaders) : null
     if (better !== null) this.#transferTo(better, 'a member that this leader cannot reach is connected to the target')
     if (!this.#meter.advance(nowMs)) return
     const health = this.unfit === null ? this.#meter.health : 'slow'
     core.reportHealth(health)
     if (core.role !== 'leader') return
+    this.#formerLeaders.checkHealth(nowMs)
     const candidates = core.peers().map(({ id, health, matchIndex, lastContactMs, state, role }) => ({
       id,
       health,

@@ -42,6 +42,8 @@ export interface ConsensusCore {
   readonly isWitness: boolean
   /** The silent voters without which this member cannot be elected, because a witness refuses it. */
   readonly awaitedVoters?: readonly MemberId[]
+  /** The voters that respond to this leader's heartbeats, but have long acknowledged nothing that it sends. */
+  readonly blockedVoters?: readonly MemberId[]
   /** The active configuration just after the entry at `index`. */
   configurationAt(index: LogIndex): Configuration
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | null
@@ -50,6 +52,8 @@ export interface ConsensusCore {
   reportHealth(health: Health): void
   /** Tells the core whether this member's disk has stopped responding. */
   reportStall?(isStalled: boolean): void
+  /** Names a member whose links carry entries, while this leader's do not. */
+  reportBetterLeader?(id: MemberId): void
   /** The latest time at which all committed entries are known to have been at or below `applied`. -Infinity if unknown. */
   freshAsOfMs(applied: LogIndex, nowMs: number): number
   /** Whether a linearizable read may use the state that is applied up to `applied`, without a ReadIndex round. */

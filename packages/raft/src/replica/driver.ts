@@ -20,6 +20,7 @@ import { ForwardReceiver } from './forward-receiver.js'
 import { ForwardSender } from './forward-sender.js'
 import { GroupCommit } from './group-commit.js'
 import { Iterations } from './iterations.js'
+import { LinkCheck } from './link-check.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
@@ -80,6 +81,7 @@ export class Driver<Result> {
   readonly applyLoop: ApplyLoop<Result>
   readonly taker: SnapshotTaker<Result>
   readonly stalls: StallMonitor
+  readonly links: LinkCheck
   /** The number of peer messages that were malformed or misaddressed. */
   droppedMessages = 0
   /** The fatal error that stopped the driver. */
@@ -190,6 +192,7 @@ export class Driver<Result> {
     this.#timers = new DriverTimers(clock, core, { schedule: shared.schedule, fired: (lateMs) => this.#automatic?.timerFired(lateMs) })
     this.peers = new PeerList(core, ports.transport)
     this.stalls = new StallMonitor(this, clock, options)
+    this.links = new LinkCheck(this, options.core)
   }
 
   #createReadTable(clock: Clock, maxPending: number): ReadTable {
@@ -358,6 +361,7 @@ export class Driver<Result> {
       this.forwardReceiver.flush()
       this.#automatic?.update(nowMs)
       this.stalls.update()
+      this.links.update(nowMs)
       // Never poll while commands are pending: the fsync threads need the CPU.
       const mayPoll = this.#options.busyPolling && this.#polling.shouldPoll(this.reads.pending, nowMs)
       if (mayPoll && this.proposals.pending === 0) this.#clock.stayAwake?.(AWAKE_MS)

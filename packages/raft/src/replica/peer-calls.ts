@@ -33,7 +33,7 @@ export const MAX_CALL_BYTES = 8 * 1024 * 1024
 export const MAX_CALLS_PER_PEER = 256
 const DEFAULT_TIMEOUT_MS = 5000
 /** The largest call message for the control lane. Larger ones use the append lane, so that they never delay heartbeats. */
-const MAX_CONTROL_BYTES = 16 * 1024
+export const MAX_CONTROL_BYTES = 16 * 1024
 /** A call that arrives this many sequence numbers late may be dropped as a duplicate. */
 const DUPLICATE_WINDOW = 1024
 /** How many streams per peer are remembered for duplicate detection. A caller starts a new stream each time it restarts. */

@@ -442,7 +442,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   /** Returns this member's view of itself and the cluster. */
   status(): ReplicaStatus {
-    const { core, applyLoop, reads, stalls, droppedMessages, role, leaderId } = this.#driver
+    const { core, applyLoop, reads, stalls, links, droppedMessages, role, leaderId } = this.#driver
     const { lastIndex } = core
     return {
       state: this.#state,
@@ -467,6 +467,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       droppedMessages,
       ...explainNoLeader(core),
       ...(stalls.current === null ? {} : { stalled: true }),
+      ...(links.fault === null ? {} : { networkFault: links.fault }),
     }
   }
 

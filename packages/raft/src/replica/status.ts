@@ -48,6 +48,8 @@ export interface ReplicaStatus {
   readonly noLeaderReason?: string
   /** Present while this member's disk is stalled. */
   readonly stalled?: true
+  /** Present if this member has stepped down because its entries did not reach the others, until its network works again: the cause. */
+  readonly networkFault?: string
 }
 
 export function explainNoLeader({ awaitedVoters = [], configuration }: ConsensusCore): Pick<ReplicaStatus, 'noLeaderReason'> {

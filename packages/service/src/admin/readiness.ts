@@ -52,10 +52,11 @@ export class ReadinessTracker {
     return { ready: reason === null, reason: reason ?? `${status.role} in term ${status.term}, applied ${status.appliedIndex}` }
   }
 
-  #whyNot({ state, role, leaderId, term, appliedIndex, commitIndex, noLeaderReason }: ReplicaStatus): string | null {
+  #whyNot({ state, role, leaderId, term, appliedIndex, commitIndex, noLeaderReason, networkFault }: ReplicaStatus): string | null {
     if (state === 'failed') return 'the replica has stopped after a fatal error'
     if (this.#stopping || state !== 'running') return 'the member is stopping'
     if (this.#replica.stall) return `the disk is stalled: ${this.#replica.stall.reason}`
+    if (networkFault !== undefined) return networkFault
     if (leaderId === null)
       return `no leader is known in term ${term}: ${noLeaderReason ?? 'an election is in progress, or no majority can be reached'}`
     if (this.#caughtUpTerm !== term) return `catching up in term ${term}: applied ${appliedIndex} of ${commitIndex} known to be committed`

@@ -29,6 +29,7 @@ export class Nemesis implements Arena {
   readonly random: SeededRandom
   readonly survival: Survival
   healed = 0
+  healedAtMs = 0
   #active = new Set<FaultName>()
   #stopped = false
 
@@ -123,6 +124,7 @@ export class Nemesis implements Arena {
   heal(): void {
     const { world } = this
     this.healed++
+    this.healedAtMs = world.nowMs
     this.#stopped = true
     world.crashPerCall = 0
     world.crashPerRepairCall = 0

@@ -1,5 +1,5 @@
 import type { VersionRange, Lane, Member, MemberId, MessageType, SeededRandom, Transport, TransportHandlers } from '@balsa/raft'
-import { commonVersion, isReplicaMessage, LANES, MESSAGE_TYPES, PEER_PROTOCOL } from '@balsa/raft/internal'
+import { commonVersion, isReplicaMessage, LANES, MESSAGE_TYPES, PEER_PROTOCOL, replicaMessageType } from '@balsa/raft/internal'
 import type { Coverage } from '../world/coverage.js'
 import type { Admission, Refusal } from './admission.js'
 import type { Dialing } from './dialing.js'
@@ -50,8 +50,14 @@ export interface Link {
   freeAtMs: number
   queued: number
   lost: number
-  /** Limits the bandwidth of the append lane alone, without loss, as TCP does. `sizes` records its messages. */
+  /** Limits the bandwidth of the append lane alone, without loss, as TCP does. `sizes` records its messages, but no peer calls. */
   appendLane?: { readonly bytesPerSecond: number; freeAtMs: number; readonly sizes: number[] } | undefined
+  /** A larger message hangs its lane, as with a wrong MTU, until the transport replaces the connection. */
+  mtuBytes: number
+  /** Whether the append lane delivers nothing, while the other lanes work. */
+  isStarved: boolean
+  /** Until when each lane hangs. */
+  readonly hungUntilMs: Float64Array
   /** The latest arrival time on each lane. A typed array, because the values change with every message. */
   readonly lastArrivalMs: Float64Array
 }
@@ -67,6 +73,8 @@ export interface MessageFilter {
 }
 
 const MAX_QUEUED_ON_SLOW_LINK = 16
+/** After this time without a response, the TCP transport replaces a connection and drops its queue. */
+const HUNG_CONNECTION_MS = 5000
 
 /** A message in flight. */
 interface Packet {
@@ -119,6 +127,9 @@ export class SimNetwork {
         freeAtMs: 0,
         queued: 0,
         lost: 0,
+        mtuBytes: Infinity,
+        isStarved: false,
+        hungUntilMs: new Float64Array(LANES.length),
         lastArrivalMs,
       }
       this.#links.set(key, link)
@@ -139,6 +150,8 @@ export class SimNetwork {
       link.bytesPerSecond = Infinity
       link.freeAtMs = 0
       link.appendLane = undefined
+      link.mtuBytes = Infinity
+      link.isStarved = false
     }
   }
 
@@ -184,6 +197,7 @@ export class SimNetwork {
     const random = this.#random
     const { lossRate, duplicateRate, lateCopyMs, holdRate } = this.conditions
     if (link.cuts.size > 0) return this.#coverage.hit('network cut')
+    if (this.#hangs(link, lane, message)) return this.#coverage.hit('network hung connection')
     const filter = this.filters.length === 0 ? null : this.#filterOf(link, message)
     if (filter !== null) {
       this.#coverage.hit('network filter')
@@ -210,6 +224,16 @@ export class SimNetwork {
     this.#transmit(link, lane, message, incarnation)
   }
 
+  #hangs(link: Link, lane: Lane, { length }: Uint8Array): boolean {
+    if (link.isStarved && lane === 'append') return true
+    if (link.mtuBytes === Infinity) return false
+    const { nowMs } = this.#scheduler
+    const at = LANES.indexOf(lane)
+    if (nowMs < (link.hungUntilMs[at] ?? 0)) return true
+    if (length > link.mtuBytes) link.hungUntilMs[at] = nowMs + HUNG_CONNECTION_MS
+    return length > link.mtuBytes
+  }
+
   #transmit(link: Link, lane: Lane, message: Uint8Array, incarnation: number): void {
     const { nowMs } = this.#scheduler
     let arrivalMs = nowMs + this.#delayMs(link)
@@ -222,7 +246,7 @@ export class SimNetwork {
     }
     const { appendLane } = link
     if (appendLane !== undefined && lane === 'append') {
-      appendLane.sizes.push(message.length)
+      if (replicaMessageType(message) !== 'call') appendLane.sizes.push(message.length)
       appendLane.freeAtMs = Math.max(appendLane.freeAtMs, nowMs) + (message.length / appendLane.bytesPerSecond) * 1000
       arrivalMs += appendLane.freeAtMs - nowMs
     }

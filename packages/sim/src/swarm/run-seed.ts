@@ -97,6 +97,8 @@ const MAX_INSTANT_EVENTS = 50_000
 const SURVEY_MS = 250
 /** The number of election timeouts that a cluster is given to settle after a disturbance. */
 const SETTLING_TIMEOUTS = 5
+/** The most election timeouts from the loss of a leader's ping to the election that it causes. */
+const LINK_TEST_TIMEOUTS = 12
 
 /** Returns the interval of local reads. It is close to the election timeout, because reads go wrong during elections. */
 function localReadMs({ calm, seed, core }: Plan): number {
@@ -370,9 +372,10 @@ class SwarmRun {
   async #staysQuiet(): Promise<void> {
     const { world, plan, invariants } = this
     const latestMs = world.network.latestArrivalMs
-    // Wait until the slowness windows have passed, because a leader that was slow may still step down until then.
+    // A leader that was slow or badly connected may still step down, until the slowness windows and a test of its links have passed.
     const { windows = 5, windowMs = 1000 } = plan.slowness
-    if (!plan.calm) await world.run(Math.max(world.nowMs, plan.chaosMs + (windows + 2) * windowMs))
+    const aftermathMs = Math.max((windows + 2) * windowMs, LINK_TEST_TIMEOUTS * plan.core.electionTimeoutMs)
+    if (!plan.calm) await world.run(Math.max(world.nowMs, this.nemesis.healedAtMs + aftermathMs))
     // Also wait for messages that were delayed before the healing. A response to one may carry a removed member's higher term.
     if (latestMs > world.nowMs - SETTLING_TIMEOUTS * plan.core.electionTimeoutMs)
       await world.run(Math.max(world.nowMs, latestMs) + SETTLING_TIMEOUTS * plan.core.electionTimeoutMs)

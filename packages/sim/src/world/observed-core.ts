@@ -212,6 +212,10 @@ export class ObservedCore implements ConsensusCore {
     return this.inner.awaitedVoters
   }
 
+  get blockedVoters(): readonly MemberId[] {
+    return this.inner.blockedVoters
+  }
+
   get isWitness(): boolean {
     return this.inner.isWitness
   }
@@ -234,6 +238,10 @@ export class ObservedCore implements ConsensusCore {
 
   reportStall(isStalled: boolean): void {
     this.inner.reportStall(isStalled)
+  }
+
+  reportBetterLeader(id: MemberId): void {
+    this.inner.reportBetterLeader(id)
   }
 
   freshAsOfMs(applied: LogIndex, nowMs: number): number {
