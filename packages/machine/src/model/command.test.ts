@@ -110,8 +110,10 @@ describe('command codec', () => {
   })
 
   it.each(TYPES)('round-trips %s with every kind of stamp', (type) => {
-    for (const commands of commandsOf(type))
-      fc.assert(fc.property(commands, (given) => expect(decodeCommand(encodeCommand(given))).toEqual(given)))
+    const roundTrips = (given: Command): void => {
+      expect(decodeCommand(encodeCommand(given))).toEqual(given)
+    }
+    for (const commands of commandsOf(type)) fc.assert(fc.property(commands, roundTrips))
   })
 
   it('rejects mutated or truncated bytes with a BalsaError, unless they encode a command exactly', () => {
