@@ -1,7 +1,7 @@
 import { invariant } from '../base/errors.js'
 import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 import { blockedVoters } from './blocked-peers.js'
-import type { Effects, Input, RecoveredState, Role } from './effects.js'
+import type { Effects, Input, RecoveredState, Role, SnapshotTransferStatus } from './effects.js'
 import { becomeFollower, campaign, isSticky, refuseVote, resetElectionTimer } from './election.js'
 import { leaderDeadlineMs } from './leader.js'
 import { coversAllVisible, freshAsOfMs, needsNoRound } from './lease.js'
@@ -11,6 +11,7 @@ import { resolveCoreOptions } from './options.js'
 import type { PeerRole, PeerState } from './progress.js'
 import { isVoter } from './quorum.js'
 import { refuseReadRequest } from './read-index.js'
+import { transferStatus } from './snapshot-sending.js'
 import { CoreState } from './state.js'
 import { dispatchInput, dispatchMessage } from './tables.js'
 import { expireTransfer } from './transfer.js'
@@ -27,6 +28,8 @@ export interface PeerStatus {
   readonly health: Health
   /** The catch-up rounds that a joining learner has completed (thesis, section 4.2.1). Null for other peers. */
   readonly rounds: number | null
+  /** Present in the state `snapshot`. */
+  readonly snapshot?: SnapshotTransferStatus
 }
 
 /**
@@ -215,16 +218,12 @@ export class RaftCore {
   peers(): readonly PeerStatus[] {
     const { configuration, leadership } = this.#state
     const joining = new Set(configuration.joining.map(({ id }) => id))
-    return [...(leadership?.progress.values() ?? [])].map(({ id, state, matchIndex, nextIndex, lastContactMs, health, catchUp }) => ({
-      id,
-      role: peerRole(configuration, id),
-      state,
-      matchIndex,
-      nextIndex,
-      lastContactMs,
-      health,
-      rounds: joining.has(id) ? catchUp.rounds : null,
-    }))
+    return (leadership?.peers ?? []).map((progress) => {
+      const { id, state, matchIndex, nextIndex, lastContactMs, health, catchUp, snapshot } = progress
+      const rounds = joining.has(id) ? catchUp.rounds : null
+      const status = { id, role: peerRole(configuration, id), state, matchIndex, nextIndex, lastContactMs, health, rounds }
+      return snapshot === null ? status : { ...status, snapshot: transferStatus(snapshot, progress) }
+    })
   }
 }
 

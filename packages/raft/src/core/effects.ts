@@ -59,10 +59,12 @@ export type Input =
       readonly data: Uint8Array
       readonly done: boolean
     }
-  /** `meta` is to be sent to this peer in place of the latest snapshot, which only refers to a durable state, or whose file was lost. */
+  /** The result of opening a handle: it holds the state that `meta` describes. */
+  | { readonly type: 'snapshotOpened'; readonly peer: MemberId; readonly meta: SnapshotMeta }
+  /** The former name of `snapshotOpened`. */
   | { readonly type: 'snapshotOffered'; readonly peer: MemberId; readonly meta: SnapshotMeta }
-  /** The snapshot for this peer could not be read, so the transfer must restart. */
-  | { readonly type: 'snapshotReadFailed'; readonly peer: MemberId }
+  /** The snapshot for this peer could not be opened or read, so the transfer must restart. */
+  | { readonly type: 'snapshotReadFailed'; readonly peer: MemberId; readonly reason?: string }
   /** The result of a snapshotChunk effect that did not complete the file. The next chunk must start at `nextOffset`. */
   | { readonly type: 'chunkStored'; readonly meta: SnapshotMeta; readonly nextOffset: number }
   /** The whole received file is durable and verified, but not yet installed. */
@@ -100,12 +102,45 @@ export type ChangeOutcome =
   | { readonly ref: number; readonly index: LogIndex; readonly configuration: Configuration }
   | { readonly ref: number; readonly refused: ErrorCode; readonly reason: string; readonly leaderId: MemberId | null }
 
+/** The leader's view of a snapshot transfer to one peer. */
+export interface SnapshotTransferStatus {
+  /**
+   * `waiting` for the peer or for the next attempt, `opening` the leader's state, `sending` it, or `paused` until the peer responds to a
+   * chunk.
+   */
+  readonly phase: 'waiting' | 'opening' | 'sending' | 'paused'
+  /** The size of the state, or 0 until it is open. */
+  readonly sizeBytes: number
+  /** How much of it the peer has stored. */
+  readonly storedBytes: number
+  /** How often the transfer has had to start again. */
+  readonly restarts: number
+  /** Why it last had to, or null. */
+  readonly reason: string | null
+}
+
+export type SnapshotTransferStep = 'begun' | 'opened' | 'advanced' | 'restarted' | 'done' | 'abandoned'
+
+/**
+ * Opens or closes the handle that pins the bytes of a state for one peer. A peer has at most one. An opening asks for any state at or after
+ * `minIndex`, and its result is a `snapshotOpened` or `snapshotReadFailed` input, unless the handle is closed first.
+ */
+export type SnapshotHandleEffect =
+  | { readonly type: 'open'; readonly peer: MemberId; readonly minIndex: LogIndex }
+  | { readonly type: 'close'; readonly peer: MemberId }
+
 /** Events for logs and metrics. The protocol does not depend on them. */
 export type CoreEvent =
   | { readonly type: 'role'; readonly role: Role; readonly term: Term; readonly leaderId: MemberId | null; readonly reason: string }
   | { readonly type: 'configuration'; readonly index: LogIndex; readonly configuration: Configuration }
   | { readonly type: 'truncated'; readonly fromIndex: LogIndex; readonly lastIndex: LogIndex }
   | { readonly type: 'peerState'; readonly peer: MemberId; readonly state: 'probe' | 'replicate' | 'snapshot' }
+  | {
+      readonly type: 'snapshotTransfer'
+      readonly peer: MemberId
+      readonly step: SnapshotTransferStep
+      readonly status: SnapshotTransferStatus
+    }
 
 export interface Effects {
   /** Safe to send immediately. */
@@ -117,7 +152,9 @@ export interface Effects {
   readonly restore: SnapshotMeta | null
   /** Entries to read from storage for a peer. The result is a `loaded` input. */
   readonly loads: readonly { readonly peer: MemberId; readonly from: LogIndex; readonly to: LogIndex; readonly maxBytes: number }[]
-  /** Snapshot chunks to read for a peer. The result is a `snapshotRead` input. */
+  /** To be executed in order, and before `snapshotReads`. */
+  readonly snapshotHandles?: readonly SnapshotHandleEffect[] | undefined
+  /** Snapshot chunks to read from a peer's handle. The result is a `snapshotRead` input. */
   readonly snapshotReads: readonly {
     readonly peer: MemberId
     readonly meta: SnapshotMeta
@@ -150,6 +187,7 @@ export const NO_EFFECTS: Effects = {
   commitIndex: null,
   restore: null,
   loads: NOTHING,
+  snapshotHandles: undefined,
   snapshotReads: NOTHING,
   snapshotChunks: NOTHING,
   proposals: NOTHING,

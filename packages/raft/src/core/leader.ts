@@ -17,6 +17,7 @@ import { confirmReads, refuseAllReads, startRound, widenRound } from './read-ind
 import { replicate, sendEntries } from './replication.js'
 import { startRetryTimer, retransmit } from './retry.js'
 import { compactLog } from './snapshot-receiving.js'
+import { endSnapshot, pauseIfFutile } from './snapshot-sending.js'
 import type { CoreState, Leadership } from './state.js'
 import { keepTransferPending } from './transfer.js'
 
@@ -57,6 +58,7 @@ export function stopLeading(state: CoreState): void {
   const leadership = state.leadership
   invariant(leadership !== null, 'a leader has a leadership')
   state.leadership = null
+  for (const progress of leadership.peers) endSnapshot(state, progress, 'this member no longer leads')
   refuseAllReads(state)
   keepTransferPending(state, leadership)
   abandonChange(state, leadership)
@@ -68,6 +70,7 @@ function syncProgress(state: CoreState, leadership: Leadership): void {
   for (const [id, progress] of leadership.progress) {
     if (targets.has(id)) continue
     progress.isRemoved = true
+    endSnapshot(state, progress, 'the peer was removed')
     leadership.progress.delete(id)
   }
   for (const id of targets) {
@@ -287,6 +290,7 @@ function tickPeer(state: CoreState, leadership: Leadership, progress: Progress):
   const isDue = state.nowMs >= progress.pacing.appendAtMs && endDelay(state, leadership, progress)
   if (isDue) sendEntries(state, progress, false)
   if (state.nowMs >= progress.retry.atMs) retransmit(state, progress)
+  if (progress.snapshot !== null) pauseIfFutile(state, progress, progress.snapshot)
   return isDue
 }
 

@@ -1,8 +1,7 @@
 /** The rules for snapshots and log compaction, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
 import { encodeConfiguration } from '../base/configuration-codec.js'
-import { asIndex, asMemberId, asTerm, EntryType } from '../base/types.js'
-import type { InstallSnapshotResponse } from './messages.js'
+import { asIndex, asMemberId, EntryType } from '../base/types.js'
 import {
   ackFrom,
   appendFrom,
@@ -10,6 +9,7 @@ import {
   command,
   heartbeatAnswer,
   heartbeatFrom,
+  installResponse,
   IsolatedCore,
   refusalFrom,
   snapshotOf,
@@ -18,16 +18,6 @@ import {
 import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 const plain = { preVote: false, checkQuorum: false } as const
-
-const installResponse = (from: number, term: number, index: number, next: number | 'installed'): InstallSnapshotResponse => ({
-  type: 'installSnapshotResponse',
-  from: asMemberId(from),
-  to: asMemberId(1),
-  term: asTerm(term),
-  snapshotIndex: asIndex(index),
-  nextOffset: next === 'installed' ? 0 : next,
-  installed: next === 'installed',
-})
 
 /** Returns the leader of term 2, with a snapshot of entries 1 to 4 and a log that ends with its no-op at 6. */
 const compactedLeader = (snapshotWindowBytes = 4): IsolatedCore => {
@@ -302,16 +292,22 @@ describe('7 the leader', () => {
     expect(node.core.peers()[0]).toMatchObject({ state: 'snapshot', matchIndex: 0 })
   })
 
-  it('a leader resends a chunk after a timeout if the chunk or its response is lost', () => {
+  it('a leader probes with an empty chunk after a timeout, and resends if the response shows a loss', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(node)
+    node.outbox()
     node.nowMs += 999
     node.receive(heartbeatAnswer(2, 2))
-    expect(node.snapshotReads).toHaveLength(0)
+    expect(node.sent).toEqual([])
     node.nowMs += 1
     node.receive(heartbeatAnswer(2, 2))
-    expect(node.snapshotReads).toHaveLength(1)
+    expect(node.outbox()).toMatchObject([{ type: 'installSnapshot', offset: 4, data: new Uint8Array(0) }])
+    expect(node.snapshotReads).toEqual([])
+    node.receive(installResponse(2, 2, 4, 0))
+    node.nowMs += 50
+    node.receive(heartbeatAnswer(2, 2))
+    expect(node.snapshotReads).toMatchObject([{ offset: 0 }])
   })
 
   it('a leader waits before it retries an unreadable snapshot, unless there is a newer snapshot', () => {

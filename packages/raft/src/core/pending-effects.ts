@@ -6,6 +6,7 @@ import {
   NO_EFFECTS,
   type ProposalOutcome,
   type ReadOutcome,
+  type SnapshotHandleEffect,
   type TransferOutcome,
 } from './effects.js'
 import type { Message } from './messages.js'
@@ -15,6 +16,7 @@ export class PendingEffects {
   #messages: Message[] = []
   #restore: SnapshotMeta | null = null
   #loads: Effects['loads'][number][] = []
+  #snapshotHandles: SnapshotHandleEffect[] | undefined
   #snapshotReads: Effects['snapshotReads'][number][] = []
   #snapshotChunks: Effects['snapshotChunks'][number][] = []
   #proposals: ProposalOutcome[] = []
@@ -30,12 +32,18 @@ export class PendingEffects {
     else this.#messages.push(message)
   }
 
+  /** Also drops the chunks that were accepted just before, because no other snapshot is received until this one is applied. */
   restore(meta: SnapshotMeta): void {
     this.#restore = meta
+    this.#snapshotChunks = []
   }
 
   load(request: Effects['loads'][number]): void {
     this.#loads.push(request)
+  }
+
+  snapshotHandle(effect: SnapshotHandleEffect): void {
+    this.#snapshotHandles = [...(this.#snapshotHandles ?? []), effect]
   }
 
   readSnapshot(request: Effects['snapshotReads'][number]): void {
@@ -70,6 +78,7 @@ export class PendingEffects {
     return (
       this.#messages.length === 0 &&
       this.#restore === null &&
+      this.#snapshotHandles === undefined &&
       this.#proposals.length + this.#readOutcomes.length + this.#events.length + this.#loads.length === 0 &&
       this.#transfers.length + this.#changes.length + this.#snapshotReads.length + this.#snapshotChunks.length === 0
     )
@@ -85,6 +94,7 @@ export class PendingEffects {
       commitIndex,
       restore: this.#restore,
       loads: this.#loads.length === 0 ? none.loads : this.#loads,
+      snapshotHandles: this.#snapshotHandles,
       snapshotReads: this.#snapshotReads.length === 0 ? none.snapshotReads : this.#snapshotReads,
       snapshotChunks: this.#snapshotChunks.length === 0 ? none.snapshotChunks : this.#snapshotChunks,
       proposals: this.#proposals.length === 0 ? none.proposals : this.#proposals,
@@ -100,6 +110,7 @@ export class PendingEffects {
   /** Replaces the lists that `take` has handed out, and keeps the empty ones. */
   #clear(): void {
     this.#restore = null
+    this.#snapshotHandles = undefined
     if (this.#messages.length > 0) this.#messages = []
     if (this.#loads.length > 0) this.#loads = []
     if (this.#snapshotReads.length > 0) this.#snapshotReads = []

@@ -3,6 +3,7 @@ import type { LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
 import { asIndex, ZERO_INDEX } from '../base/types.js'
 import { AppendWindow } from './append-window.js'
 import { CatchUp } from './catch-up.js'
+import type { SnapshotTransferStatus } from './effects.js'
 import type { Freshness, Health } from './messages.js'
 import { Pacing } from './pacing.js'
 import { RoundTrip } from './round-trip.js'
@@ -12,7 +13,19 @@ export type PeerState = 'probe' | 'replicate' | 'snapshot'
 /** A peer's place in the configuration. A witness is reported as such even before it votes. */
 export type PeerRole = 'voter' | 'learner' | 'witness'
 
-/** A snapshot transfer to one follower. The bytes from `stored` to `offset` are in flight. */
+/** A snapshot transfer to one follower, through all its attempts: see snapshot-sending.ts. */
+export interface SnapshotTransfer {
+  phase: SnapshotTransferStatus['phase']
+  /** The index of the state that is being sent. Until it is open, the lowest index that it may have. */
+  index: LogIndex
+  /** While waiting, the earliest time of the next opening. Afterwards, when that opening began. */
+  atMs: number
+  restarts: number
+  /** Why it last started again. */
+  reason: string | null
+}
+
+/** The sending of one open state. The bytes from `stored` to `offset` are in flight. */
 export interface SnapshotSending {
   readonly meta: SnapshotMeta
   /** The next offset to read from storage. */
@@ -27,9 +40,9 @@ export interface SnapshotSending {
   advancedMs: number
   /** When the follower last responded to a chunk. */
   respondedMs: number
-  /** Chunks below this offset may be in flight twice. */
+  /** Duplicate chunks or probes may be in flight up to this offset. */
   repeatedBelow: number
-  /** The retransmission timeout, adapted to the link. */
+  /** The timeout before a probe, adapted to the link. */
   timeoutMs: number
   /** The timeout has expired, and no response has arrived since. */
   hasTimedOut: boolean
@@ -98,6 +111,9 @@ export class Progress {
   probeSent = false
   /** In the replicate state: the appends in flight. */
   readonly inflight: AppendWindow = new AppendWindow()
+  /** In the snapshot state: the transfer. */
+  snapshot: SnapshotTransfer | null = null
+  /** While that transfer is sending or paused: its chunks. */
   sending: SnapshotSending | null = null
   /** The first of the entries that storage is reading for this follower. */
   loadingFrom: LogIndex | null = null
@@ -136,9 +152,14 @@ export class Progress {
     this.#reset()
   }
 
-  becomeSnapshot(meta: SnapshotMeta, nowMs: number): void {
+  becomeSnapshot(index: LogIndex, nowMs: number): SnapshotTransfer {
     this.state = 'snapshot'
     this.#reset()
+    this.snapshot = { phase: 'waiting', index, atMs: nowMs, restarts: 0, reason: null }
+    return this.snapshot
+  }
+
+  startSending(meta: SnapshotMeta, nowMs: number): void {
     const times = { sentMs: nowMs, advancedMs: nowMs, respondedMs: nowMs, rewoundMs: -Infinity, beganMs: nowMs }
     this.sending = { meta, offset: 0, stored: 0, wanted: null, repeatedBelow: -1, timeoutMs: 0, hasTimedOut: false, ...times }
   }
@@ -146,6 +167,7 @@ export class Progress {
   #reset(): void {
     this.probeSent = false
     this.loadingFrom = null
+    this.snapshot = null
     this.sending = null
     this.inflight.clear()
   }

@@ -9,7 +9,7 @@ import { isReachable, type Progress } from './progress.js'
 import { confirmRound } from './read-index.js'
 import { advanceCommit, lacksCommit, notifyCommit } from './leader.js'
 import { recordResponse, startRetryTimer } from './retry.js'
-import { beginSnapshot, continueSnapshot } from './snapshot-sending.js'
+import { beginSnapshot, continueSnapshot, endSnapshot, hasOutgrownSnapshot } from './snapshot-sending.js'
 import { transferIfStalled } from './stalled-disk.js'
 import type { CoreState, Leadership } from './state.js'
 import { advanceTransfer } from './transfer.js'
@@ -30,7 +30,7 @@ export function evictApplied(state: CoreState): void {
   let settled: number = appliedIndex
   for (const peer of leadership?.peers ?? []) {
     // Keep nothing for a follower that is receiving a snapshot: the cache would evict those entries anyway before the transfer ends.
-    if (peer.sending === null && isReachable(state, peer)) settled = Math.min(settled, peer.matchIndex)
+    if (peer.snapshot === null && isReachable(state, peer)) settled = Math.min(settled, peer.matchIndex)
   }
   log.evict(asIndex(settled), Math.min(SETTLED_CACHE_BYTES, logCacheBytes))
   log.evict(appliedIndex, logCacheBytes)
@@ -159,9 +159,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
   // A delayed acknowledgement must not end a probe: each one would make the leader send its whole window again.
   const endsProbe = progress.state === 'probe' && message.matchIndex >= progress.matchIndex
   if (endsProbe && !hasAdvanced) recordLoss(state, progress)
-  if (endsProbe || (progress.state === 'snapshot' && progress.matchIndex >= (progress.sending?.meta.index ?? Infinity))) {
-    startReplicating(state, progress)
-  }
+  if (endsProbe || hasOutgrownSnapshot(state, progress)) startReplicating(state, progress)
   if (hasAdvanced) advanceCommit(state, leadership)
   // Committing its own removal makes a leader step down.
   if (state.leadership !== leadership) return
@@ -186,6 +184,7 @@ export function startReplicating(state: CoreState, progress: Progress): void {
     progress.catchUp.keepLogUntilMs = state.nowMs + Math.max(CATCHING_UP_PER_TRANSFER * tookMs, 10 * state.options.electionTimeoutMs)
     progress.catchUp.installedMs = state.nowMs
   }
+  endSnapshot(state, progress, null)
   progress.becomeReplicate()
   state.effects.event({ type: 'peerState', peer: progress.id, state: 'replicate' })
 }
@@ -217,8 +216,8 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   progress.isDiskFull = message.diskFull === true
   transferIfFull(state, leadership, progress)
   transferIfStalled(state, leadership, progress)
-  if (progress.state === 'snapshot') {
-    continueSnapshot(state, progress)
+  if (progress.snapshot !== null) {
+    continueSnapshot(state, progress, progress.snapshot)
     return
   }
   if (progress.state === 'probe') {

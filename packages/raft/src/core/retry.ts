@@ -2,7 +2,7 @@ import { asIndex } from '../base/types.js'
 import { sendHeartbeat } from './leader.js'
 import type { Progress } from './progress.js'
 import { replicate } from './replication.js'
-import { resendSnapshot } from './snapshot-sending.js'
+import { resendSnapshot } from './snapshot-chunks.js'
 import type { CoreState } from './state.js'
 
 /** Retransmission (paper, section 5.1), for networks that drop single messages. Disabled unless `retryMs` is set. */

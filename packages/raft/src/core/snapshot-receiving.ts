@@ -4,8 +4,10 @@ import type { Input } from './effects.js'
 import { becomeFollower, followLeader } from './election.js'
 import { configurationChanged } from './leader.js'
 import type { InstallSnapshot } from './messages.js'
+import { OPENS_SNAPSHOTS } from './options.js'
 import type { Progress } from './progress.js'
 import { isLongGone } from './retry.js'
+import { hasHandle, isStuck, STUCK_TIMEOUTS } from './snapshot-sending.js'
 import type { CoreState } from './state.js'
 import { requireData } from './witness.js'
 
@@ -14,12 +16,16 @@ import { requireData } from './witness.js'
 export function handleInstallSnapshot(state: CoreState, message: InstallSnapshot): void {
   followLeader(state, message.from)
   const { snapshot, offset, data, done } = message
-  if (alreadyCovered(state, snapshot)) {
-    acknowledge(state, snapshot.index)
-    return
-  }
-  state.effects.storeChunk({ meta: snapshot, offset, data, done })
+  if (alreadyCovered(state, snapshot)) acknowledge(state, snapshot.index)
+  else if (!isRestoring(state)) state.effects.storeChunk({ meta: snapshot, offset, data, done })
 }
+
+/**
+ * A member accepts no snapshot until it has applied the last one. The restore may not have read that one yet, and the next would delete it.
+ * The leader keeps probing meanwhile.
+ */
+const isRestoring = ({ options, appliedIndex, snapshotMeta }: CoreState): boolean =>
+  options[OPENS_SNAPSHOTS] === true && appliedIndex < (snapshotMeta?.index ?? 0)
 
 /**
  * Whether the follower can do without the snapshot: it has committed that far, or its log has the snapshot's last entry. In the second case
@@ -94,7 +100,7 @@ export function compactLog(state: CoreState): void {
   const { compactTo } = state.retention
   if (leadership !== null) {
     let held: number = log.lastIndex
-    for (const peer of leadership.peers) if (needsLog(state, peer)) held = Math.min(held, peer.sending?.meta.index ?? peer.matchIndex)
+    for (const peer of leadership.peers) if (needsLog(state, peer)) held = Math.min(held, peer.snapshot?.index ?? peer.matchIndex)
     state.retention.keepFrom = asIndex(held + 1)
   }
   if (compactTo <= log.firstIndex) return
@@ -107,23 +113,16 @@ export function compactLog(state: CoreState): void {
   state.compactBelow(asIndex(keepFrom))
 }
 
-/**
- * A transfer without progress for this many election timeouts stops holding back compaction. Otherwise a follower with a hung disk would
- * fill the leader's disk. The limit is high because a follower verifies and syncs the whole state before it acknowledges.
- */
-const STUCK_TIMEOUTS = 1000
-
 /** Whether compaction must keep the entries that this peer lacks. */
 function needsLog(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
   if (state.retention.mayLogGrow && mayBeRestoring(state, progress)) return true
   // A live follower needs the entries after its snapshot until it has caught up. Otherwise it would need one snapshot after another.
-  if (!isLongGone(state, progress)) {
-    if (progress.sending !== null) return nowMs - progress.sending.advancedMs < STUCK_TIMEOUTS * options.electionTimeoutMs
-    if (nowMs < progress.catchUp.keepLogUntilMs) return true
-  }
+  const isLive = !isLongGone(state, progress)
+  if (progress.snapshot !== null) return isLive && hasHandle(progress.snapshot) && !isStuck(state, progress, progress.snapshot)
+  if (isLive && nowMs < progress.catchUp.keepLogUntilMs) return true
   // For a new leader, `lastContactMs` starts at the election. It thus keeps entries for a former leader that is restarting.
-  return progress.sending === null && !state.retention.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs
+  return !state.retention.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs
 }
 
 /**

@@ -1,130 +1,130 @@
 import { invariant } from '../base/errors.js'
 import type { SnapshotMeta } from '../base/types.js'
-import type { Effects, Input } from './effects.js'
+import type { SnapshotTransferStatus, SnapshotTransferStep } from './effects.js'
 import { advanceCommit } from './leader.js'
 import type { InstallSnapshotResponse } from './messages.js'
-import type { Progress, SnapshotSending } from './progress.js'
-import { replicateToWitnesses, replicate, startReplicating } from './replication.js'
-import { recordResponse, startRetryTimer } from './retry.js'
+import { OPENS_SNAPSHOTS } from './options.js'
+import type { Progress, SnapshotTransfer } from './progress.js'
+import { replicate, replicateToWitnesses, startReplicating } from './replication.js'
+import { isLongGone, recordResponse } from './retry.js'
+import { handleStoredOffset, probeIfSilent, requestChunks } from './snapshot-chunks.js'
 import { compactLog } from './snapshot-receiving.js'
 import type { CoreState, Leadership } from './state.js'
-import { isStateless, snapshotTo } from './witness.js'
-
-const NOTHING = new Uint8Array(0)
+import { isWitness, withoutState } from './witness.js'
 
 /**
- * The leader's side of InstallSnapshot (paper, section 7), with a window of chunks in flight. The follower acknowledges each chunk with the
- * offset that it expects next. If that offset stops advancing, the leader resends from there.
+ * The leader's side of InstallSnapshot (paper, section 7). A transfer to one peer has these phases:
  *
- * The follower repeats its acknowledgement both after a lost chunk and after a duplicate chunk. So, as in TCP (RFC 6582, 6298), the leader
- * does not treat a repeated acknowledgement as a loss while retransmissions may be in flight, and it adapts the timeout to the link.
- * Otherwise each needless retransmission would cause another.
+ *  - waiting: for the peer to respond, or for the backoff after a failure.
+ *  - opening: the driver prepares a state at or after the latest snapshot. That can take minutes, if it must be verified or copied.
+ *  - sending: the driver holds a handle that pins the state's bytes, and snapshot-chunks.ts sends them.
+ *  - paused: the handle is closed, so that it pins no disk space. The transfer starts again when the peer responds to a chunk.
+ *
+ * The driver has no timer, and closes a handle only when the core says so.
  */
 
-/** The bounds of the retransmission timeout, in election timeouts. */
-const MIN_RESEND_TIMEOUTS = 4
-const MAX_RESEND_TIMEOUTS = 64
-
-/** Starts sending the snapshot to a peer that needs compacted entries. */
-export function beginSnapshot(state: CoreState, progress: Progress): void {
-  const meta = state.snapshotMeta
-  invariant(meta !== null, 'a compacted log has a snapshot below it', { firstIndex: state.log.firstIndex, peer: progress.id })
-  progress.becomeSnapshot(snapshotTo(state, progress, meta), state.nowMs)
-  state.effects.event({ type: 'peerState', peer: progress.id, state: 'snapshot' })
-  requestChunks(state, progress)
-}
-
-/** Resends from the offset that the follower requested, or else from the last one that it acknowledged. */
-export function resendSnapshot(state: CoreState, progress: Progress): void {
-  const { sending } = progress
-  if (sending === null) return
-  const offset = sending.wanted ?? sending.stored
-  if (offset < sending.stored) sending.rewoundMs = state.nowMs
-  sending.repeatedBelow = Math.max(sending.repeatedBelow, sending.offset)
-  sending.offset = offset
-  sending.stored = offset
-  sending.wanted = null
-  requestChunks(state, progress)
-}
-
-function requestChunks(state: CoreState, progress: Progress): void {
-  const { sending } = progress
-  if (sending === null) return
-  const { meta } = sending
-  if (isStateless(meta)) {
-    sendChunk(state, progress, sending, { meta, offset: 0, data: NOTHING, done: true })
-    return
-  }
-  const { snapshotChunkBytes, snapshotWindowBytes } = state.options
-  // A follower that has all bytes but has not reported the installation gets an empty final chunk.
-  while (sending.offset < meta.sizeBytes || sending.stored >= meta.sizeBytes) {
-    const inFlight = sending.offset - sending.stored
-    if (inFlight > 0 && inFlight + snapshotChunkBytes > snapshotWindowBytes) return
-    const maxBytes = Math.min(snapshotChunkBytes, meta.sizeBytes - sending.offset)
-    state.effects.readSnapshot({ peer: progress.id, meta, offset: sending.offset, maxBytes, stored: sending.stored })
-    sending.sentMs = state.nowMs
-    sending.offset += maxBytes
-    if (maxBytes === 0) return
-  }
-}
-
-export const isSameSnapshot = (a: SnapshotMeta, b: SnapshotMeta): boolean =>
-  a.index === b.index && a.term === b.term && a.sizeBytes === b.sizeBytes && a.checksum === b.checksum
-
-export function handleSnapshotRead(state: CoreState, progress: Progress, input: Extract<Input, { type: 'snapshotRead' }>): void {
-  const { sending } = progress
-  if (sending === null || !isSameSnapshot(sending.meta, input.meta)) return
-  // Drop the chunk if the window has moved since it was requested.
-  if (input.offset < sending.stored || input.offset + input.data.length > sending.offset) return
-  sendChunk(state, progress, sending, input)
-}
-
-function sendChunk(state: CoreState, progress: Progress, sending: SnapshotSending, chunk: Effects['snapshotChunks'][number]): void {
-  const { meta: snapshot, offset, data, done } = chunk
-  sending.sentMs = state.nowMs
-  startRetryTimer(state, progress)
-  state.send({ type: 'installSnapshot', from: state.id, to: progress.id, term: state.term, snapshot, offset, data, done })
-}
-
-/** Switches to a copy of the durable state, or to the file that has replaced a lost one, at the same or a later index. */
-export function handleSnapshotOffered(state: CoreState, progress: Progress, meta: SnapshotMeta): void {
-  if (progress.sending === null || meta.index < progress.sending.meta.index || isStateless(progress.sending.meta)) return
-  progress.becomeSnapshot(meta, state.nowMs)
-  requestChunks(state, progress)
-}
+/** The bounds of the backoff after a failure, in election timeouts. */
+const MIN_BACKOFF_TIMEOUTS = 4
+const MAX_BACKOFF_TIMEOUTS = 64
+/** The backoff is at least this multiple of the time that the failed opening took. */
+const BACKOFF_PER_OPENING = 4
 
 /**
- * Called when the snapshot cannot be read. If a newer one has replaced it, the leader sends that. Otherwise `continueSnapshot` restarts the
- * transfer later, because an immediate retry would spin.
+ * A transfer without progress for this many election timeouts pauses, and stops holding back compaction. Otherwise a follower with a hung
+ * disk would fill the leader's disk. The limit is high because a follower verifies and syncs the whole state before it acknowledges.
  */
-export function handleSnapshotReadFailed(state: CoreState, progress: Progress): void {
-  const { sending } = progress
-  if (sending === null) return
-  if (state.snapshotMeta !== null && !isSameSnapshot(sending.meta, state.snapshotMeta)) {
-    beginSnapshot(state, progress)
-  } else {
-    sending.offset = 0
-    sending.stored = 0
-    sending.wanted = null
-    sending.sentMs = state.nowMs
+export const STUCK_TIMEOUTS = 1000
+
+export const hasHandle = ({ phase }: SnapshotTransfer): boolean => phase === 'opening' || phase === 'sending'
+
+export const isStuck = ({ nowMs, options }: CoreState, { sending }: Progress, { atMs }: SnapshotTransfer): boolean =>
+  nowMs - (sending?.advancedMs ?? atMs) >= STUCK_TIMEOUTS * options.electionTimeoutMs
+
+function latestSnapshot(state: CoreState): SnapshotMeta {
+  invariant(state.snapshotMeta !== null, 'a compacted log has a snapshot below it', { firstIndex: state.log.firstIndex })
+  return state.snapshotMeta
+}
+
+/** Starts a transfer to a peer that needs compacted entries. Nothing is opened for a peer that is down. */
+export function beginSnapshot(state: CoreState, progress: Progress): void {
+  const transfer = progress.becomeSnapshot(latestSnapshot(state).index, state.nowMs)
+  state.effects.event({ type: 'peerState', peer: progress.id, state: 'snapshot' })
+  if (!isLongGone(state, progress)) open(state, progress, transfer)
+}
+
+function open(state: CoreState, progress: Progress, transfer: SnapshotTransfer): void {
+  const latest = latestSnapshot(state)
+  progress.sending = null
+  transfer.phase = 'opening'
+  transfer.index = latest.index
+  transfer.atMs = state.nowMs
+  if (transfer.restarts === 0) reportTransfer(state, progress, 'begun')
+  if (isWitness(state.configuration, progress.id)) handleSnapshotOpened(state, progress, withoutState(latest))
+  else if (state.options[OPENS_SNAPSHOTS]) state.effects.snapshotHandle({ type: 'open', peer: progress.id, minIndex: latest.index })
+  else handleSnapshotOpened(state, progress, latest)
+}
+
+/** Called when the peer's handle holds this state. It replaces one that an earlier handle reported just before it was closed. */
+export function handleSnapshotOpened(state: CoreState, progress: Progress, meta: SnapshotMeta): void {
+  const { snapshot: transfer } = progress
+  if (transfer === null || !hasHandle(transfer)) return
+  if (meta.index >= transfer.index) {
+    transfer.phase = 'sending'
+    transfer.index = meta.index
+    progress.startSending(meta, state.nowMs)
+    reportTransfer(state, progress, 'opened')
+    requestChunks(state, progress)
+  } else if (transfer.phase === 'opening') {
+    handleSnapshotFailed(state, progress, `the state ends at index ${meta.index}, before the snapshot`)
   }
 }
 
-/** Called for each heartbeat response during a transfer. Retransmits if chunks or acknowledgements appear to be lost. */
-export function continueSnapshot(state: CoreState, progress: Progress): void {
-  const { sending } = progress
-  if (sending === null) return
-  const { heartbeatIntervalMs, electionTimeoutMs } = state.options
-  if (sending.wanted !== null) {
-    if (state.nowMs - sending.sentMs >= heartbeatIntervalMs) resendSnapshot(state, progress)
-    return
-  }
-  const timeoutMs = Math.min(MAX_RESEND_TIMEOUTS * electionTimeoutMs, Math.max(MIN_RESEND_TIMEOUTS * electionTimeoutMs, sending.timeoutMs))
-  if (state.nowMs - Math.max(sending.sentMs, sending.respondedMs) < timeoutMs) return
-  sending.timeoutMs = 2 * timeoutMs
-  sending.hasTimedOut = true
-  resendSnapshot(state, progress)
+/** Called when the state cannot be opened or read. The next attempt waits, unless a newer snapshot has replaced the one being sent. */
+export function handleSnapshotFailed(state: CoreState, progress: Progress, reason: string): void {
+  const { snapshot: transfer, sending } = progress
+  if (transfer === null || !hasHandle(transfer)) return
+  const { nowMs, options } = state
+  const backoffMs = Math.min(MAX_BACKOFF_TIMEOUTS, MIN_BACKOFF_TIMEOUTS * 2 ** transfer.restarts) * options.electionTimeoutMs
+  transfer.atMs = nowMs + Math.max(backoffMs, sending === null ? BACKOFF_PER_OPENING * (nowMs - transfer.atMs) : 0)
+  close(state, progress, transfer, 'waiting')
+  progress.sending = null
+  reportRestart(state, progress, reason)
+  if (sending !== null && latestSnapshot(state).index > sending.meta.index) open(state, progress, transfer)
 }
+
+function close(state: CoreState, progress: Progress, transfer: SnapshotTransfer, next: 'waiting' | 'paused'): void {
+  if (hasHandle(transfer)) state.effects.snapshotHandle({ type: 'close', peer: progress.id })
+  transfer.phase = next
+}
+
+/** Called at each tick. Pauses a transfer that makes no progress, or whose peer would need another snapshot after it. */
+export function pauseIfFutile(state: CoreState, progress: Progress, transfer: SnapshotTransfer): void {
+  const isOvertaken = transfer.index < state.log.firstIndex - 1
+  if (transfer.phase !== 'sending' || !(isOvertaken || isStuck(state, progress, transfer))) return
+  close(state, progress, transfer, 'paused')
+  const seconds = Math.round((STUCK_TIMEOUTS * state.options.electionTimeoutMs) / 1000)
+  reportRestart(state, progress, isOvertaken ? 'the log was compacted while the peer was away' : `the peer stored nothing for ${seconds} s`)
+}
+
+/** Called for each heartbeat response during a transfer, so that a peer that is down causes no work. */
+export function continueSnapshot(state: CoreState, progress: Progress, transfer: SnapshotTransfer): void {
+  if (transfer.phase !== 'waiting') probeIfSilent(state, progress)
+  else if (state.nowMs >= transfer.atMs) open(state, progress, transfer)
+}
+
+/** Ends the peer's transfer, if it has one. `reason` is null if the peer no longer needs it. */
+export function endSnapshot(state: CoreState, progress: Progress, reason: string | null): void {
+  const { snapshot: transfer } = progress
+  if (transfer === null) return
+  const hasBegun = transfer.phase !== 'waiting' || transfer.restarts > 0
+  transfer.reason = reason
+  if (hasBegun) reportTransfer(state, progress, reason === null ? 'done' : 'abandoned')
+  close(state, progress, transfer, 'waiting')
+}
+
+/** Whether the peer has what is being sent to it, or can continue from the log, as after it has installed an earlier snapshot. */
+export const hasOutgrownSnapshot = (state: CoreState, { snapshot, matchIndex }: Progress): boolean =>
+  snapshot !== null && matchIndex >= Math.min(snapshot.index, state.log.firstIndex - 1)
 
 export function handleInstallResponse(
   state: CoreState,
@@ -133,43 +133,36 @@ export function handleInstallResponse(
   message: InstallSnapshotResponse,
 ): void {
   recordResponse(state, progress)
-  if (message.installed) {
-    if (message.snapshotIndex > state.log.lastIndex) return
-    const hasAdvanced = progress.acknowledged(message.snapshotIndex, state.commitIndex)
-    if (progress.state === 'snapshot' && message.snapshotIndex >= (progress.sending?.meta.index ?? Infinity)) {
-      startReplicating(state, progress)
-      compactLog(state)
-    }
-    if (hasAdvanced) advanceCommit(state, leadership)
-    if (state.leadership !== leadership) return
-    replicateToWitnesses(state, leadership)
-    replicate(state, progress, true)
+  if (!message.installed) {
+    const { snapshot: transfer, sending } = progress
+    if (transfer?.phase === 'paused') open(state, progress, transfer)
+    else if (message.snapshotIndex === sending?.meta.index) handleStoredOffset(state, progress, sending, message.nextOffset)
     return
   }
-  const { sending } = progress
-  if (sending !== null && message.snapshotIndex === sending.meta.index) storedUpTo(state, progress, sending, message.nextOffset)
+  if (message.snapshotIndex > state.log.lastIndex) return
+  const hasAdvanced = progress.acknowledged(message.snapshotIndex, state.commitIndex)
+  if (hasOutgrownSnapshot(state, progress)) {
+    startReplicating(state, progress)
+    compactLog(state)
+  }
+  if (hasAdvanced) advanceCommit(state, leadership)
+  if (state.leadership !== leadership) return
+  replicateToWitnesses(state, leadership)
+  replicate(state, progress, true)
 }
 
-function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSending, nextOffset: number): void {
-  // An offset past the end belongs to a different file.
-  if (nextOffset > sending.meta.sizeBytes) return
-  // Karn's rule: after a timeout, the response may belong to either attempt, so it gives no round-trip time.
-  if (!sending.hasTimedOut) sending.timeoutMs = 4 * (state.nowMs - sending.respondedMs)
-  sending.hasTimedOut = false
-  sending.respondedMs = state.nowMs
-  if (nextOffset === sending.stored && nextOffset <= sending.repeatedBelow) return
-  if (nextOffset > sending.stored) {
-    sending.stored = nextOffset
-    sending.advancedMs = state.nowMs
-    sending.offset = Math.max(sending.offset, nextOffset)
-    sending.wanted = null
-    requestChunks(state, progress)
-    return
-  }
-  // Going back to an earlier offset for every duplicate or delayed response would double the traffic. So resend at most once per heartbeat
-  // interval. After a duplicate response, resend only if nothing was sent for a whole interval.
-  const { heartbeatIntervalMs } = state.options
-  const sinceMs = nextOffset === sending.stored ? sending.sentMs : sending.rewoundMs
-  sending.wanted = nextOffset
-  if (state.nowMs - sinceMs >= heartbeatIntervalMs) resendSnapshot(state, progress)
+export function transferStatus({ phase, restarts, reason }: SnapshotTransfer, { sending }: Progress): SnapshotTransferStatus {
+  return { phase, sizeBytes: sending?.meta.sizeBytes ?? 0, storedBytes: sending?.stored ?? 0, restarts, reason }
+}
+
+export function reportTransfer(state: CoreState, progress: Progress, step: SnapshotTransferStep): void {
+  const { id: peer, snapshot } = progress
+  if (snapshot !== null) state.effects.event({ type: 'snapshotTransfer', peer, step, status: transferStatus(snapshot, progress) })
+}
+
+export function reportRestart(state: CoreState, progress: Progress, reason: string): void {
+  if (progress.snapshot === null) return
+  progress.snapshot.restarts++
+  progress.snapshot.reason = reason
+  reportTransfer(state, progress, 'restarted')
 }

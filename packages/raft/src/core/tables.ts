@@ -24,8 +24,9 @@ import {
   refuseReadRequest,
 } from './read-index.js'
 import { replicateToWitnesses, evictApplied, handleAppendResponse, handleHeartbeatResponse, handleLoaded } from './replication.js'
+import { handleSnapshotRead } from './snapshot-chunks.js'
 import { handleChunkStored, handleInstallSnapshot, handleSnapshotReceived, handleSnapshotTaken } from './snapshot-receiving.js'
-import { handleInstallResponse, handleSnapshotOffered, handleSnapshotRead, handleSnapshotReadFailed } from './snapshot-sending.js'
+import { handleInstallResponse, handleSnapshotFailed, handleSnapshotOpened } from './snapshot-sending.js'
 import type { CoreState, Leadership } from './state.js'
 
 /**
@@ -114,6 +115,7 @@ const notLeader = {
   peerLost: (state: CoreState, { peer }: { readonly peer: MemberId }) => void state.lostPeers.add(peer),
   loaded: ignore,
   snapshotRead: ignore,
+  snapshotOpened: ignore,
   snapshotOffered: ignore,
   snapshotReadFailed: ignore,
 } as const
@@ -151,8 +153,11 @@ export const inputTable: InputTable = {
     }),
     loaded: forPeer((state, _leadership, progress, { from, entries }) => handleLoaded(state, progress, from, entries)),
     snapshotRead: forPeer((state, _leadership, progress, input) => handleSnapshotRead(state, progress, input)),
-    snapshotOffered: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOffered(state, progress, meta)),
-    snapshotReadFailed: forPeer((state, _leadership, progress) => handleSnapshotReadFailed(state, progress)),
+    snapshotOpened: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOpened(state, progress, meta)),
+    snapshotOffered: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOpened(state, progress, meta)),
+    snapshotReadFailed: forPeer((state, _leadership, progress, { reason = 'the snapshot could not be read' }) =>
+      handleSnapshotFailed(state, progress, reason),
+    ),
     chunkStored: ignore,
   },
 }

@@ -67,10 +67,8 @@ export function awaitedVoters({ configuration, votes }: CoreState): readonly Mem
   return configuration.voters.filter((id) => !votes.has(id) && !isWitness(configuration, id))
 }
 
-export function snapshotTo(state: CoreState, progress: Progress, meta: SnapshotMeta): SnapshotMeta {
-  if (!isWitness(state.configuration, progress.id)) return meta
-  // Omit `form`: a witness receives no data, and has no state machine that could accept a format.
-  const { index, term, timeMs, configuration } = meta
+/** The snapshot that a witness gets. It has no `form`: a witness receives no data, and has no state machine that could accept a format. */
+export function withoutState({ index, term, timeMs, configuration }: SnapshotMeta): SnapshotMeta {
   return { index, term, timeMs, configuration, sizeBytes: 0, checksum: 0 }
 }
 

@@ -96,7 +96,6 @@ export class DurableStorage implements Storage {
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
     const { fileSystem, crc32, [LOG_SPACE]: space } = given
-    const nonWaiting = space?.givesWay === true ? space.nonWaiting : undefined
     const { incarnation, directory, home, isNew, restrictions, hasSafeNames = false } = await locate(given)
     const identity = { ...given.identity, hasSafeNames }
     const walDirectory = given.walDirectory === given.directory ? undefined : given.walDirectory
@@ -112,7 +111,7 @@ export class DurableStorage implements Storage {
     const names = await fileSystem.list(directory)
     const logNames = logDirectory === directory ? names : await fileSystem.list(logDirectory)
     if (segmentNumbers(logNames).length === 0) requireNew(isNew ? names : [IDENTITY_NAME], logDirectory)
-    const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting, directory, identity, crc32 }, names)
+    const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: space?.nonWaiting, directory, identity, crc32 }, names)
     const spares = new SparePool(fileSystem, logDirectory, segmentBytes, space)
     let base: Configuration = options.initialConfiguration
     const baseConfiguration = (): Configuration => snapshots.latest?.configuration ?? base

@@ -37,7 +37,7 @@ async function filled() {
 
 it('deletes a snapshot that does not fit', async () => {
   const { disk, storage } = await filled()
-  const writing = storage.snapshots.write(describeSnapshot(6, 1), chunksOf(new Uint8Array(SEGMENT_BYTES)))
+  const writing = storage.snapshots.write(describeSnapshot(6, 1), chunksOf(new Uint8Array(SEGMENT_BYTES)), false, true)
   await expect(writing).rejects.toMatchObject({ code: 'DISK_FULL' })
   expect(await disk.list(DIRECTORY)).not.toContain(LOCAL_NAME)
 })

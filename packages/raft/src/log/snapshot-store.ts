@@ -13,6 +13,7 @@ import { BalsaError, invariant } from '../base/errors.js'
 import { isStateless } from '../core/witness.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import type { SharedState } from '../ports/shared-state.js'
 import { isDiskFull } from '../space/disk-space.js'
 import type { Identity, SnapshotMeta } from '../base/types.js'
 import type { StoredIdentity } from './identity-file.js'
@@ -35,8 +36,6 @@ interface InstalledSnapshot {
   path: string
   readers: number
   isLost?: boolean
-  /** Whether `readFile` used the file since the last install. A transfer is then probably running, so the file is not deleted yet. */
-  inTransfer: boolean
   /** This process has started a transfer of the file. */
   begun: boolean
   /** The checksum verification that covers the latest transfer. */
@@ -54,7 +53,7 @@ interface Receiving {
 
 export interface SnapshotStoreOptions {
   readonly fileSystem: FileSystem
-  /** The file system for local snapshots, which fails on a full disk instead of waiting. Default: `fileSystem`. */
+  /** The file system for local snapshots that may give up, which fails on a full disk instead of waiting. Default: `fileSystem`. */
   readonly nonWaiting?: FileSystem | undefined
   readonly directory: string
   readonly identity: Identity & Pick<StoredIdentity, 'hasSafeNames'>
@@ -113,7 +112,7 @@ export class FileSnapshotStore implements SnapshotStore {
     const found = await findNewestSnapshot(options, names)
     const installed = names.filter(isInstalledName).sort()
     const newest = installed.at(-1)
-    if (found !== null) store.#installed.push({ ...found, readers: 0, inTransfer: false, begun: false, verified: null })
+    if (found !== null) store.#installed.push({ ...found, readers: 0, begun: false, verified: null })
     if (options.identity.hasSafeNames === true || newest?.endsWith('.snapshot') === true) store.#extension = 'snapshot'
     const newestIndex = store.latest?.index ?? 0
     const parts = names.filter((name) => PART_NAME.test(name)).sort()
@@ -152,18 +151,28 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   /** Writes a local snapshot; see SnapshotStore. If a newer snapshot was installed meanwhile, returns that one and writes nothing. */
-  write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
-    return this.#exclusively(() => this.#write(description, chunks, replace))
+  write(
+    description: SnapshotDescription,
+    chunks: AsyncIterable<Uint8Array> | null,
+    replace = false,
+    mayGiveUp = false,
+  ): Promise<SnapshotMeta> {
+    return this.#exclusively(() => this.#write(description, chunks, replace, mayGiveUp))
   }
 
-  async #write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
+  async #write(
+    description: SnapshotDescription,
+    chunks: AsyncIterable<Uint8Array> | null,
+    replace = false,
+    mayGiveUp = false,
+  ): Promise<SnapshotMeta> {
     const before = this.latest
     if (before !== null && (replace ? before.index > description.index : before.index >= description.index)) return before
     const { fileSystem, nonWaiting = fileSystem } = this.#options
     await this.#removeLocal()
     let meta: SnapshotMeta
     try {
-      meta = await this.#writeFile(LOCAL_NAME, description, chunks, chunks === null ? fileSystem : nonWaiting)
+      meta = await this.#writeFile(LOCAL_NAME, description, chunks, mayGiveUp ? nonWaiting : fileSystem)
     } catch (error) {
       // Remove the partial file, which may have taken all the free space. After any other fatal error, the next start removes it.
       if (isDiskFull(error) || (error instanceof BalsaError && error.code === 'UNAVAILABLE')) await this.#removeLocal()
@@ -202,14 +211,17 @@ export class FileSnapshotStore implements SnapshotStore {
     await fileSystem.rename(this.#path(from), path)
     await fileSystem.syncDirectory(directory)
     const older = this.#installed.filter((snapshot) => snapshot.path !== path)
-    this.#installed = [{ meta, path, readers: 0, inTransfer: false, begun: false, verified: Promise.resolve() }]
-    for (const snapshot of older.reverse()) {
-      if (snapshot.readers > 0 || snapshot.inTransfer) this.#installed.unshift(snapshot)
-      else await fileSystem.remove(snapshot.path)
-      snapshot.inTransfer = false
-    }
+    this.#installed = [...older, { meta, path, readers: 0, begun: false, verified: Promise.resolve() }]
+    await this.#removeUnread()
     await this.#removeSuperseded(meta.index)
     return meta
+  }
+
+  /** Deletes the older snapshots that have no readers. */
+  async #removeUnread(): Promise<void> {
+    const unread = this.#installed.slice(0, -1).filter(({ readers }) => readers === 0)
+    this.#installed = this.#installed.filter((snapshot) => !unread.includes(snapshot))
+    for (const { path } of unread) await this.#options.fileSystem.remove(path)
   }
 
   /** Renames the snapshots from `.snap`, which earlier releases use, to `.snapshot`, and names new ones that way. */
@@ -271,7 +283,6 @@ export class FileSnapshotStore implements SnapshotStore {
   async readFile(meta: SnapshotMeta, offset: number, length: number): Promise<Uint8Array> {
     const snapshot = this.#find(meta)
     snapshot.readers += 1
-    snapshot.inTransfer = true
     try {
       const handle = await this.#openInstalled(snapshot)
       try {
@@ -289,6 +300,27 @@ export class FileSnapshotStore implements SnapshotStore {
     } finally {
       snapshot.readers -= 1
     }
+  }
+
+  share(meta: SnapshotMeta): Pick<SharedState, 'read' | 'close'> {
+    const snapshot = this.#find(meta)
+    snapshot.readers += 1
+    let isOpen = true
+    const read = async (offset: number, length: number): Promise<Uint8Array> => {
+      const data = await this.readFile(meta, offset, length).catch((error: unknown) => {
+        if (!(error instanceof BalsaError && error.code === 'CORRUPT')) throw error
+      })
+      if (data?.length === length) return data
+      snapshot.isLost = true
+      throw new BalsaError('UNAVAILABLE', `${snapshot.path} is damaged, and is written again from the live state`)
+    }
+    const close = (): void => {
+      if (isOpen) snapshot.readers -= 1
+      isOpen = false
+      // If this fails, the next start removes the file.
+      if (snapshot !== this.#installed.at(-1)) this.#exclusively(() => this.#removeUnread()).catch(() => undefined)
+    }
+    return { read, close }
   }
 
   /** Verifies the file's checksum. Otherwise the leader would resend a corrupt file forever, and the follower would reject it each time. */

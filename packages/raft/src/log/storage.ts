@@ -1,3 +1,4 @@
+import type { SharedState } from '../ports/shared-state.js'
 import type { PersistEffect, RecoveredState } from '../core/effects.js'
 import type { Configuration, Entry, LogIndex, SnapshotMeta, Term } from '../base/types.js'
 
@@ -32,18 +33,28 @@ export interface SnapshotDescription {
 export interface SnapshotStore {
   /** The newest installed snapshot. */
   readonly latest: SnapshotMeta | null
-  /** Whether another program has destroyed its file, so that a snapshot on request must be written even at the same index. */
+  /** Whether its file has been destroyed or found corrupt, so that a snapshot on request must be written even at the same index. */
   readonly isLatestLost?: boolean
   /**
    * Writes a local snapshot, and resolves when it is durable and installed. Older files are deleted once they have no readers. Without
    * chunks it writes a witness's snapshot, whose size and checksum are always reported as 0. `replace` allows replacing a snapshot at the
-   * same index.
+   * same index. With `mayGiveUp`, a file that does not fit is deleted, and the write fails with DISK_FULL instead of waiting for space.
    */
-  write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace?: boolean): Promise<SnapshotMeta>
+  write(
+    description: SnapshotDescription,
+    chunks: AsyncIterable<Uint8Array> | null,
+    replace?: boolean,
+    mayGiveUp?: boolean,
+  ): Promise<SnapshotMeta>
   /** The state machine's bytes of an installed snapshot, verified chunk by chunk; throws CORRUPT (fatal). */
   readState(meta: SnapshotMeta): AsyncIterable<Uint8Array>
   /** Raw bytes of the file for a transfer. Fails with COMPACTED (refused) when the file is gone. */
   readFile(meta: SnapshotMeta, offset: number, length: number): Promise<Uint8Array>
+  /**
+   * Like `readFile`, but keeps the file until `close`, even if a newer snapshot is installed. A corrupt file counts as lost from then on,
+   * and the read fails with UNAVAILABLE (refused).
+   */
+  share?(meta: SnapshotMeta): Pick<SharedState, 'read' | 'close'>
   /**
    * Stores a chunk of a snapshot file. Resolves to the next expected offset, so that a transfer can resume after a restart, a leader
    * change, a duplicate or a gap. Resolves to `complete` when the file is verified and durable; `persist` then installs it. A wrong

@@ -30,6 +30,7 @@ import { recordRivals, rivalError } from './rival-record.js'
 import { RivalWatch } from './rival-watch.js'
 import type { Verdict } from './rivals.js'
 import type { StorageHealth } from './storage-health.js'
+import { logTransfers } from './transfer-log.js'
 import { isGone, watchDirectory, watchRemoval } from './watches.js'
 import { StorageEvent } from './storage-events.js'
 
@@ -173,6 +174,7 @@ export class MemberRun implements RunContext {
     this.#consensus = { replica, storage, transport, peers, electionTimeoutMs }
     this.#reportLostWrites(this.#consensus)
     this.#watch(this.#consensus)
+    logTransfers(replica, logger)
     this.#watchRivals(this.#consensus)
     if (network !== null) grantReplacements({ replica, clock, electionTimeoutMs, network })
     dropAbandonedReplacements({ replica, clock, logger, electionTimeoutMs, hasMet: (id) => peers.known(id) !== null })

@@ -1,4 +1,4 @@
-import type { Effects, Input, RecoveredState, Role } from '../core/effects.js'
+import type { Effects, Input, RecoveredState, Role, SnapshotTransferStatus } from '../core/effects.js'
 import type { Health } from '../core/messages.js'
 import type { CoreOptions } from '../core/options.js'
 import type { PeerRole } from '../core/progress.js'
@@ -22,6 +22,8 @@ export interface PeerProgress {
   readonly health: Health
   /** The catch-up rounds that a joining learner has completed (thesis, section 4.2.1). Null for other peers. */
   readonly rounds: number | null
+  /** How far the transfer has got. Present in the state `snapshot`. */
+  readonly snapshot?: SnapshotTransferStatus
 }
 
 /** The part of `RaftCore` that the driver uses. Tests substitute a scripted core. */

@@ -30,10 +30,11 @@ import { forPeer } from './peer-versions.js'
 import { type DescribeMember, ProposalTable, refusalError } from './proposals.js'
 import { ReadTable } from './reads.js'
 import { routeReplicaMessage } from './replica-routing.js'
+import { openSnapshot } from './snapshot-opening.js'
+import { SnapshotReceiver } from './snapshot-receiver.js'
+import { SnapshotSender, type TransferListener } from './snapshot-sender.js'
 import { SnapshotTaker } from './snapshot-taking.js'
-import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.js'
 import { StallMonitor } from './stall-monitor.js'
-import { StateSharing } from './state-sharing.js'
 import { explainNoLeader } from './status.js'
 import { TransferTable } from './transfers.js'
 import { WorkInFlight } from './work-in-flight.js'
@@ -93,11 +94,12 @@ export class Driver<Result> {
   /** Tells a durable state machine how much of the log is on disk, so that its state never gets ahead. Null for an in-memory state. */
   readonly #durableEnd: DurableEnd | null
   readonly #source: StateSource
-  readonly #receiver: SnapshotReceiver
+  readonly receiver: SnapshotReceiver
   readonly #automatic: AutomaticTransfer | null
   /** Called after each iteration, to check the conditions that callers wait for. */
   readonly watchers = new Set<() => void>()
   readonly snapshotFailureListeners = new Set<(error: BalsaError) => void>()
+  onTransfer: TransferListener | null = null
 
   readonly #writeBatching: GroupCommit
   readonly #readBatching: GroupCommit
@@ -175,17 +177,10 @@ export class Driver<Result> {
       durableEnd: this.#durableEnd,
     })
     this.taker = new SnapshotTaker({ ...ports, core, policy, applyLoop: this.applyLoop, hooks })
-    const catchUp = (): Promise<unknown> =>
-      new Promise((resolve, reject) => this.applyLoop.whenIdle(({ index }) => void state?.flush(index).then(resolve, reject)))
-    const isEnabled = (): boolean => state?.needsWholeSnapshots !== true
-    const sharing =
-      state?.transfer === undefined
-        ? null
-        : new StateSharing({ transfer: state.transfer, core, storage, clock, random: ports.random, catchUp, isEnabled })
-    const sending = { ...hooks, wholeInsteadOf: (meta: SnapshotMeta): Promise<SnapshotMeta> | null => this.taker.wholeInsteadOf(meta) }
-    this.#sender = new SnapshotSender(storage, clock, limits.snapshotBytesPerSecond, sending, sharing)
+    const opening = { ...ports, core, applyLoop: this.applyLoop, wholeSnapshot: () => this.taker.wholeSnapshot() }
+    this.#sender = new SnapshotSender(() => openSnapshot(opening), clock, limits.snapshotBytesPerSecond, hooks)
     this.#source = new StateSource(shared, this)
-    this.#receiver = new SnapshotReceiver(storage, hooks, state, options.core.snapshotWindowBytes)
+    this.receiver = new SnapshotReceiver(storage, hooks, state, options.core.snapshotWindowBytes)
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })
     const parts = { core, clock, events: this.events, transfers: this.transfers, request, reach: new Reach(core, this.calls, options.core) }
     this.#automatic = slowness === null ? null : new AutomaticTransfer(parts, slowness)
@@ -302,7 +297,7 @@ export class Driver<Result> {
     this.stalls.stop()
     this.taker.stop(cause)
     this.#sender.stop()
-    this.#receiver.stop()
+    this.receiver.stop()
     this.#source.stop()
     this.proposals.stop(cause)
     this.forwardSender.stop(cause)
@@ -440,8 +435,9 @@ export class Driver<Result> {
       this.applyLoop.restore(effects.restore, persisted)
     }
     for (const load of effects.loads) this.#load(load)
+    if (effects.snapshotHandles !== undefined && this.#running) for (const effect of effects.snapshotHandles) this.#sender.execute(effect)
     for (const read of effects.snapshotReads) this.#sender.read(read)
-    for (const chunk of effects.snapshotChunks) this.#receiver.store(chunk)
+    for (const chunk of effects.snapshotChunks) this.receiver.store(chunk)
     if (effects.commitIndex !== null) {
       this.applyLoop.commit(effects.commitIndex)
       this.peers.commitAdvanced()
@@ -534,7 +530,6 @@ export class Driver<Result> {
       case 'role':
         // A listener of an earlier event may have closed the replica.
         if (!this.#running) return
-        if (event.role !== 'leader') this.#sender.releaseAll()
         this.#reportedRole = event.role
         this.events.emit(event)
         return
@@ -543,7 +538,9 @@ export class Driver<Result> {
         return
       case 'peerState':
         // Emit no event, because peer states change too often. `status()` shows them.
-        if (event.state !== 'snapshot') this.#sender.release(event.peer)
+        return
+      case 'snapshotTransfer':
+        this.onTransfer?.(event)
         return
     }
   }
@@ -552,7 +549,7 @@ export class Driver<Result> {
     this.input({ type: 'applied', index })
     this.#readsReady()
     this.taker.applied(bytes)
-    this.#receiver.applied(index)
+    this.receiver.applied(index)
     this.#requestNoDelay()
   }
 
@@ -569,7 +566,7 @@ export class Driver<Result> {
   #restored(meta: SnapshotMeta): void {
     this.forwardSender.skipped(meta.index)
     this.taker.restored(meta)
-    this.#receiver.restored()
+    this.receiver.restored()
     this.events.emit({ type: 'restored', meta })
     this.input({ type: 'applied', index: meta.index })
     this.#readsReady()

@@ -1,5 +1,5 @@
 import type { CoreOptions, ResolvedCoreOptions } from '../core/options.js'
-import { resolveCoreOptions } from '../core/options.js'
+import { OPENS_SNAPSHOTS, resolveCoreOptions } from '../core/options.js'
 import { BalsaError } from '../base/errors.js'
 import { checkAgainst } from '../base/given-options.js'
 import type { Storage } from '../log/storage.js'
@@ -154,7 +154,7 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: AnyReplica
   // `exactlyOnce` needs version 2, because release 0.1.0 would pass session headers to its state machine as commands.
   const versions = resolveVersions(options.minClusterVersion ?? (exactlyOnce ? 2 : undefined), options.maxClusterVersion)
   return {
-    core,
+    core: { ...core, [OPENS_SNAPSHOTS]: true },
     snapshots,
     limits,
     slowness: resolveSlowness(options.slowness),

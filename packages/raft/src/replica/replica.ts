@@ -27,6 +27,7 @@ import type { AnyReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
 import { CONNECTED, INTRODUCE } from './peer-list.js'
+import { ON_TRANSFER, type TransferListener } from './snapshot-sender.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { LOG_SPACE, type SpaceKeeper } from '../space/space-keeper.js'
@@ -358,7 +359,10 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return this.#state === 'running' ? this.#driver.taker.take() : Promise.reject(this.#stopped())
   }
 
-  /** Calls `listener` whenever the state machine's `snapshot` fails, until disposed. The member keeps running, and tries again later. */
+  /**
+   * Calls `listener` whenever the state machine's `snapshot` fails, or a copy for a peer does not fit on the disk, until disposed. The
+   * member keeps running, and tries again later.
+   */
   onSnapshotFailure(listener: (error: BalsaError) => void): Disposable {
     const listeners = this.#driver.snapshotFailureListeners
     listeners.add(listener)
@@ -413,6 +417,10 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return this.#driver.applyLoop
   }
 
+  [ON_TRANSFER](listener: TransferListener): void {
+    this.#driver.onTransfer = listener
+  }
+
   /** Also connects to members that the log does not list. */
   [INTRODUCE](members: readonly Member[]): void {
     this.#driver.peers.introduce(members)
@@ -442,7 +450,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
 
   /** Returns this member's view of itself and the cluster. */
   status(): ReplicaStatus {
-    const { core, applyLoop, reads, stalls, links, droppedMessages, role, leaderId } = this.#driver
+    const { core, applyLoop, reads, stalls, links, receiver, droppedMessages, role, leaderId } = this.#driver
     const { lastIndex } = core
     return {
       state: this.#state,
@@ -465,6 +473,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       pendingProposals: this.pendingProposals,
       pendingReads: reads.pending,
       droppedMessages,
+      ...(receiver.storedBytes > 0 && { receivedBytes: receiver.storedBytes }),
       ...explainNoLeader(core),
       ...(stalls.current === null ? {} : { stalled: true }),
       ...(links.fault === null ? {} : { networkFault: links.fault }),

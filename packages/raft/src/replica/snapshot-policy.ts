@@ -40,7 +40,7 @@ export function isSnapshotDue({ maxLogBytes }: SnapshotPolicy, log: LogFacts): b
   if (limit < 0 || log.logBytes <= limit || log.appliedBytes < limit / 2) return false
   // A durable state can be far larger than the limit. Wait until as many bytes were applied, or the total I/O would be quadratic.
   if (log.appliedBytes < log.copiedBytes()) return false
-  return !log.isSending() || log.logBytes > TRANSFER_LOG_FACTOR * maxLogBytes
+  return !log.isSending() || log.logBytes > TRANSFER_LOG_FACTOR * limit
 }
 
 /** How many entries to keep below a snapshot, estimated from their average size. A disk with only `leastBytes` of room keeps none. */

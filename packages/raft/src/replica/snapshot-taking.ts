@@ -8,16 +8,18 @@ import { asIndex, ZERO_INDEX } from '../base/types.js'
 import type { ApplyLoop, SnapshotPoint } from './apply-loop.js'
 import { DiskMachine } from './disk-machine.js'
 import { SnapshotError, snapshotFailure } from './machine-failure.js'
-import { isBytes, stopped } from './calls.js'
+import { stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
+import { CopySpace } from './copy-space.js'
+import { captureSnapshot, measureSnapshot } from './snapshot-capture.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'
 import { entriesToKeep, isLogCostly, isSnapshotDue, type LogFacts, mayLogGrow, type SnapshotPolicy } from './snapshot-policy.js'
-import type { TransferHooks } from './snapshot-transfer.js'
+import type { TransferHooks } from './snapshot-sender.js'
 
 interface TakingHooks extends TransferHooks {
   taken(meta: SnapshotMeta): void
   /** Called when the state machine could not produce a snapshot. The member keeps running. */
-  snapshotFailed(error: BalsaError): void
+  readonly snapshotFailed: (error: BalsaError) => void
 }
 
 const MIN_RETRY_MS = 250
@@ -28,6 +30,8 @@ const RETRY_FACTOR = 4
 interface Waiter {
   /** The snapshot must cover at least this index. */
   readonly index: LogIndex
+  /** A peer does not wait for disk space. */
+  readonly isPeer: boolean
   readonly resolve: (meta: SnapshotMeta) => void
   readonly reject: (error: unknown) => void
 }
@@ -41,7 +45,7 @@ type Phase =
   | { readonly type: 'requested'; kind: Kind }
   /** Waits for the durable state machine, before a reference is written. */
   | { readonly type: 'flushing' }
-  | { readonly type: 'writing'; readonly sinceMs: number }
+  | { readonly type: 'writing'; readonly sinceMs: number; readonly isCopyForPeer?: boolean }
   /** The last attempt did not fit on the disk. */
   | { readonly type: 'pausing'; readonly timer: Timer }
   /** The state machine failed in the last attempt. */
@@ -79,8 +83,9 @@ export class SnapshotTaker<Result> {
     entries: () => this.#core.lastIndex + 1 - this.#core.firstIndex,
     isSending: () => this.#core.peers().some((peer) => peer.state === 'snapshot'),
   }
-  /** The checksums, by index, of the snapshots that are known to contain the whole state rather than a reference. */
-  readonly #whole = new Map<LogIndex, number>()
+  /** The last snapshot that is known to contain the whole state rather than a reference. */
+  #whole: SnapshotMeta | null = null
+  readonly #copySpace: CopySpace
 
   constructor(options: {
     readonly core: ConsensusCore
@@ -100,6 +105,8 @@ export class SnapshotTaker<Result> {
     this.#policy = options.policy
     this.#hooks = options.hooks
     this.#space = options.space
+    const measure = (): Promise<number> => this.#measureState()
+    this.#copySpace = new CopySpace({ space: options.space, clock: options.clock, measure, warn: options.hooks.snapshotFailed })
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
     this.#log.appliedBytes = this.#bytesAppliedBeforeStart()
     if (options.space !== undefined) options.space.replica = { machine: options.machine, onFull: () => this.applied(0) }
@@ -134,21 +141,27 @@ export class SnapshotTaker<Result> {
     return this.#machine.durable ?? null
   }
 
-  /** Resolves to a whole snapshot to send in place of `meta`, or rejects like `take`. Returns null if there is none to prefer. */
-  wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
-    if (this.#durable === null) return this.#replacementOf(meta)
-    if (this.#isWhole(meta)) return null
-    return this.#take().then((latest) => (this.#isWhole(latest) ? latest : this.#awaitWhole(latest.index)))
-  }
-
-  /** A lost file is written again at the same index, possibly with other bytes. The core then still asks for the lost one. */
-  #replacementOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
-    const { latest } = this.#storage.snapshots
-    return latest?.index === meta.index && latest.checksum !== meta.checksum ? Promise.resolve(latest) : null
+  /** Resolves to a snapshot that a peer can be sent. Rejects like `take`, and with NO_SPACE if a copy of a durable state does not fit. */
+  async wholeSnapshot(): Promise<SnapshotMeta> {
+    const { latest, isLatestLost } = this.#storage.snapshots
+    if (latest !== null && isLatestLost !== true && this.#isWhole(latest)) return latest
+    return this.#copySpace.attempt(async () => {
+      const taken = await this.#take(true)
+      return this.#isWhole(taken) ? taken : this.#awaitWhole(taken.index, true)
+    })
   }
 
   #isWhole({ index, checksum }: SnapshotMeta): boolean {
-    return this.#whole.get(index) === checksum
+    return this.#durable === null || (this.#whole?.index === index && this.#whole.checksum === checksum)
+  }
+
+  #measureState(): Promise<number> {
+    return new Promise((resolve, reject) =>
+      this.#applyLoop.whenIdle(() => {
+        if (this.#stopped) reject(stopped())
+        else this.#hooks.track(measureSnapshot(this.#machine, this.#clock, () => this.#stopped).then(resolve, reject))
+      }),
+    )
   }
 
   /** Called after a snapshot from the leader has replaced the state. */
@@ -164,18 +177,18 @@ export class SnapshotTaker<Result> {
    * INVALID (refused) if nothing was ever applied, and with UNAVAILABLE if the state machine fails.
    */
   take(): Promise<SnapshotMeta> {
-    const taken = this.#take()
+    const taken = this.#take(false)
     // Only a peer waits for the backoff, because the core repeats a failed request by itself.
     if (this.#phase.type === 'backingOff' && this.#waiters.length > 0) this.#retry()
     return taken
   }
 
-  #take(): Promise<SnapshotMeta> {
+  #take(isPeer: boolean): Promise<SnapshotMeta> {
     const index = this.#applyLoop.appliedIndex
     const latest = this.#storage.snapshots.latest
     if (this.#storage.snapshots.isLatestLost !== true && latest !== null && latest.index >= index) {
       // A snapshot at the applied index contains the whole state, unless it is a reference to a directly transferred state.
-      if (this.#durable?.transfer === undefined) this.#whole.set(latest.index, latest.checksum)
+      if (this.#durable?.transfer === undefined) this.#whole = latest
       return Promise.resolve(latest)
     }
     if (index === ZERO_INDEX) return Promise.reject(new BalsaError('INVALID', 'nothing is applied yet: there is nothing to snapshot'))
@@ -184,13 +197,13 @@ export class SnapshotTaker<Result> {
         new BalsaError('UNAVAILABLE', 'cannot take a snapshot: this member has not applied a cluster configuration yet'),
       )
     }
-    return this.#awaitWhole(index)
+    return this.#awaitWhole(index, isPeer)
   }
 
-  #awaitWhole(index: LogIndex): Promise<SnapshotMeta> {
+  #awaitWhole(index: LogIndex, isPeer: boolean): Promise<SnapshotMeta> {
     if (this.#stopped) return Promise.reject(stopped())
     return new Promise((resolve, reject) => {
-      this.#waiters.push({ index, resolve, reject })
+      this.#waiters.push({ index, isPeer, resolve, reject })
       this.#request('whole')
     })
   }
@@ -253,13 +266,15 @@ export class SnapshotTaker<Result> {
     // A caller that still waits cannot use the snapshot at this index: it is lost, or only a reference. A later index may never commit.
     const replace = this.#waiters.length > 0 && index === this.#snapshotIndex
     if (index <= this.#snapshotIndex && !replace) return this.#space?.setShortage('snapshot', null)
-    this.#phase = { type: 'writing', sinceMs: this.#space?.clock.now() ?? 0 }
+    const isCopyForPeer = this.#compactionKind === 'reference' && this.#waiters.every(({ isPeer }) => isPeer)
+    this.#phase = { type: 'writing', sinceMs: this.#space?.clock.now() ?? 0, isCopyForPeer }
     this.#log.appliedBytes = 0
     const configuration = this.#core.configurationAt(index)
+    const mayGiveUp = isCopyForPeer || this.#space?.givesWay === true
     const write = (chunks: AsyncIterable<Uint8Array> | null) =>
-      this.#storage.snapshots.write({ index, term, timeMs, configuration }, chunks, replace)
+      this.#storage.snapshots.write({ index, term, timeMs, configuration }, chunks, replace, chunks !== null && mayGiveUp)
     try {
-      this.#finish('whole', this.#core.isWitness ? write(null) : this.#withCapture(write), index)
+      this.#finish('whole', this.#core.isWitness ? write(null) : captureSnapshot(this.#machine, () => this.#stopped, write), index)
     } catch (error) {
       this.#failed(snapshotFailure(error))
     }
@@ -276,10 +291,20 @@ export class SnapshotTaker<Result> {
     if (this.#stopped) return
     if (error instanceof SnapshotError) return this.#backOff(error)
     const keeper = this.#space
-    if (keeper?.givesWay !== true || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
+    if (keeper === undefined || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
+    if (phase.isCopyForPeer === true) return this.#giveUpCopy(error)
+    if (!keeper.givesWay) return this.#hooks.failed(error)
     keeper.setShortage('snapshot', error)
     const timer = keeper.clock.setTimer(Math.max(MIN_RETRY_MS, RETRY_FACTOR * (keeper.clock.now() - phase.sinceMs)), this.#retry)
     this.#phase = { type: 'pausing', timer }
+  }
+
+  /** The log can be compacted without this copy, so the member does not count as full. */
+  #giveUpCopy(error: BalsaError): void {
+    this.#phase = IDLE
+    for (const waiter of this.#waiters) if (waiter.isPeer) waiter.reject(error)
+    this.#waiters = this.#waiters.filter(({ isPeer }) => !isPeer)
+    if (this.#waiters.length > 0) this.#request('whole')
   }
 
   #backOff(error: SnapshotError): void {
@@ -299,31 +324,6 @@ export class SnapshotTaker<Result> {
     if ('timer' in this.#phase) this.#phase.timer.cancel()
     this.#phase = IDLE
     this.#request('whole')
-  }
-
-  /** Captures the state by requesting the first chunk now. A generator runs only on that request, and would otherwise see a later state. */
-  #withCapture(write: (chunks: AsyncIterable<Uint8Array>) => Promise<SnapshotMeta>): Promise<SnapshotMeta> {
-    const isStopped = (): boolean => this.#stopped
-    const iterator = this.#machine.snapshot()[Symbol.asyncIterator]()
-    const first = iterator.next()
-    // The consumer handles a failure later. Avoid an unhandled rejection until then.
-    first.catch(() => undefined)
-    let isExhausted = false
-    async function* chunks(): AsyncGenerator<Uint8Array> {
-      try {
-        for (let result = await first; result.done !== true; result = await iterator.next()) {
-          if (isStopped()) throw stopped()
-          if (!isBytes(result.value)) throw new TypeError('a chunk of a snapshot must be a Uint8Array')
-          yield result.value
-        }
-        isExhausted = true
-      } catch (error) {
-        throw isStopped() ? error : snapshotFailure(error)
-      }
-    }
-    // Release the capture here, because the storage may end without having read from it.
-    const release = (): unknown => isExhausted || Promise.allSettled([iterator.return?.()])
-    return write(chunks()).finally(release)
   }
 
   #written(meta: SnapshotMeta, kind: Kind): void {
@@ -346,7 +346,7 @@ export class SnapshotTaker<Result> {
     this.#space?.setShortage('snapshot', null)
     if (meta.index > this.#snapshotIndex) this.#snapshotIndex = meta.index
     if (kind === 'reference') return
-    this.#whole.set(meta.index, meta.checksum)
+    this.#whole = meta
     this.#serve(meta)
   }
 

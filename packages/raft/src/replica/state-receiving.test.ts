@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { DurableState } from '../ports/state-machine.js'
-import { asIndex, type SnapshotMeta } from '../base/types.js'
+import type { SnapshotMeta } from '../base/types.js'
 import { configurationOf } from './configuration.test-support.js'
 import { metaOf } from './scripted-core.test-support.js'
 import { StateReceiving } from './state-receiving.js'
@@ -12,7 +12,7 @@ const stateOf = (index: number, checksum = index): SnapshotMeta => ({ ...metaOf(
 
 function setUp() {
   const events: string[] = []
-  const durable: DurableState & { appliedIndex: number } = {
+  const durable: DurableState = {
     appliedIndex: 0,
     sizeBytes: 10,
     logDurable: () => undefined,
@@ -33,7 +33,7 @@ function setUp() {
     },
   }
   const storage = new TestStorage(new TestDisk(configurationOf(3)))
-  return { events, durable, storage, receiving: new StateReceiving(durable, storage.snapshots) }
+  return { events, storage, receiving: new StateReceiving(durable, storage.snapshots) }
 }
 
 it('accepts chunks in order, and returns the next offset', async () => {
@@ -42,7 +42,6 @@ it('accepts chunks in order, and returns the next offset', async () => {
   expect(await receiving.receive(stateOf(5), 0, new Uint8Array(4))).toBe(4)
   expect(await receiving.receive(stateOf(5), 8, new Uint8Array(2))).toBe(4)
   expect(await receiving.receive(stateOf(5), 4, new Uint8Array(6))).toBe('complete')
-  expect(await receiving.receive(stateOf(5), 0, new Uint8Array(4))).toBe('complete')
   expect(events).toEqual(['begin 5', '4 bytes', '6 bytes', 'whole'])
   expect(storage.disk.partial?.meta).toEqual(stateOf(5))
 })
@@ -54,32 +53,6 @@ it('switches to a new transfer only at its first chunk, and restarts a transfer 
   expect(await receiving.receive(stateOf(7), 0, new Uint8Array(9))).toBe(9)
   expect(await receiving.receive(stateOf(7), 9, new Uint8Array(9))).toBe(0)
   expect(events).toEqual(['begin 5', '4 bytes', 'abort', 'begin 7', '9 bytes', 'abort'])
-})
-
-it('keeps a complete state until the machine has reached its index, because the log may refer to it', async () => {
-  const { durable, events, receiving } = setUp()
-  await receiving.receive(stateOf(5), 0, new Uint8Array(10))
-  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBeNull()
-  durable.appliedIndex = asIndex(5)
-  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
-  expect(events).toEqual(['begin 5', '10 bytes', 'whole', 'begin 9', '4 bytes'])
-})
-
-it("accepts a new transfer once the applied index reaches the previous transfer's state, even without commands", async () => {
-  const { receiving } = setUp()
-  await receiving.receive(stateOf(5), 0, new Uint8Array(10))
-  receiving.applied(asIndex(4))
-  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBeNull()
-  receiving.applied(asIndex(5))
-  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
-})
-
-it("accepts a new transfer if the applied index reached the previous transfer's state while that was still being stored", async () => {
-  const { receiving } = setUp()
-  const stored = receiving.receive(stateOf(7), 0, new Uint8Array(10))
-  receiving.applied(asIndex(7))
-  expect(await stored).toBe('complete')
-  expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
 })
 
 it('refuses a state transfer if the state machine has no durable state', async () => {

@@ -1,4 +1,4 @@
-import { isSameSnapshot } from '../core/snapshot-sending.js'
+import { isSameSnapshot } from '../core/snapshot-chunks.js'
 import { BalsaError } from '../base/errors.js'
 import type { IncomingState } from '../ports/shared-state.js'
 import type { DurableState } from '../ports/state-machine.js'
@@ -20,19 +20,14 @@ export class StateReceiving {
   readonly #durable: DurableState | null
   readonly #snapshots: SnapshotStore
   #receiving: Receiving | null = null
-  #complete: SnapshotMeta | null = null
-  #appliedIndex = 0
 
   constructor(durable: DurableState | null, snapshots: SnapshotStore) {
     this.#durable = durable
     this.#snapshots = snapshots
   }
 
-  /** Stores a chunk. Returns the next expected offset, 'complete', or null if the chunk cannot be accepted yet. */
-  async receive(meta: SnapshotMeta, offset: number, data: Uint8Array): Promise<number | 'complete' | null> {
-    if (this.#complete !== null && isSameSnapshot(this.#complete, meta)) return 'complete'
-    // The log may already refer to the previous complete state, so keep that until the state machine has reached its index.
-    if (this.#complete !== null && this.#complete.index > (this.#durable?.appliedIndex ?? 0)) return null
+  /** Stores a chunk. Returns the next expected offset, or 'complete'. */
+  async receive(meta: SnapshotMeta, offset: number, data: Uint8Array): Promise<number | 'complete'> {
     const receiving = await this.#begin(meta, offset)
     if (receiving === null) return 0
     if (offset !== receiving.size) return receiving.size
@@ -40,12 +35,6 @@ export class StateReceiving {
     if (data.length > 0) await receiving.state.write(data)
     receiving.size += data.length
     return receiving.size < meta.sizeBytes ? receiving.size : this.#finish(receiving)
-  }
-
-  /** Forgets a received but uninstalled state once the log is applied to its index. `index` also counts entries that are not commands. */
-  applied(index: LogIndex): void {
-    this.#appliedIndex = index
-    if (this.#complete !== null && this.#complete.index <= index) this.#complete = null
   }
 
   /** Whether applying the log has made the transfer in progress unnecessary. */
@@ -88,8 +77,6 @@ export class StateReceiving {
     if (durable === null || !(await state.finish())) return this.#restart()
     await this.#snapshots.adopt(meta, durable.reference(meta.index))
     this.#receiving = null
-    // A new leader may have supplied the entries meanwhile. `applied` might not be called again before the next transfer.
-    if (meta.index > this.#appliedIndex) this.#complete = meta
     return 'complete'
   }
 }

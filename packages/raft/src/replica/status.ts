@@ -44,6 +44,8 @@ export interface ReplicaStatus {
   readonly pendingReads: number
   /** The number of malformed or misaddressed peer messages since startup. */
   readonly droppedMessages: number
+  /** Present from the first stored chunk of a snapshot until it is restored: how many of its bytes this member has. */
+  readonly receivedBytes?: number
   /** Present if this member knows which members an election is waiting for: their names, and why. */
   readonly noLeaderReason?: string
   /** Present while this member's disk is stalled. */

@@ -135,6 +135,11 @@ export class SpaceKeeper extends DiskSpace {
     return Math.max(this.leastBytes, LOG_SHARE * (free - snapshotBytes))
   }
 
+  /** The reported free bytes of the data directory. Infinity if unknown. */
+  get freeBytes(): number {
+    return upperBound(credible(this.#reported()))
+  }
+
   /** The space in `directory` for work that frees space only at its end. Null if unknown. */
   workingBytes(directory: string): number | null {
     const free = credible(this.#reported(directory))

@@ -4,7 +4,7 @@ import { FAULTS } from './plan.js'
 
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
 
-/** The core's input types, as a record so that a missing type fails to compile. 'state shared' covers the `snapshotOffered` input. */
+/** The core's input types, as a record so that a missing type fails to compile. 'state shared' covers the `snapshotOpened` input. */
 const INPUTS = Object.keys({
   tick: true,
   propose: true,
@@ -20,7 +20,7 @@ const INPUTS = Object.keys({
   chunkStored: true,
   snapshotReceived: true,
   peerLost: true,
-} satisfies Record<Exclude<InputType, 'peerFound' | 'message' | 'snapshotOffered' | 'commitHint'>, true>)
+} satisfies Record<Exclude<InputType, 'peerFound' | 'message' | 'snapshotOpened' | 'snapshotOffered' | 'commitHint'>, true>)
 
 /** Rare states and events that a batch of seeds should reach. */
 const STATES: readonly string[] = [

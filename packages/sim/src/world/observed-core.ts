@@ -150,6 +150,7 @@ export class ObservedCore implements ConsensusCore {
     const { world } = life.member
     const settles =
       effects.persist !== null ||
+      effects.snapshotHandles !== undefined ||
       effects.proposals.length + effects.reads.length + effects.transfers.length + effects.loads.length > 0 ||
       effects.snapshotReads.length + effects.snapshotChunks.length + effects.events.length > 0
     // A new commit index alone settles no promise. Promises settle when the entries are applied, which `ObservedMachine` reports.

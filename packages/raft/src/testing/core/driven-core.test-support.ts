@@ -1,9 +1,9 @@
-import { asMemberId, type Configuration, type SnapshotMeta } from '../../base/types.js'
+import { asIndex, asMemberId, type Configuration, type MemberId, type SnapshotMeta } from '../../base/types.js'
 import { RaftCore } from '../../core/core.js'
 import type { Effects, Input } from '../../core/effects.js'
 import type { Message } from '../../core/messages.js'
-import type { CoreOptions } from '../../core/options.js'
-import { isSameSnapshot } from '../../core/snapshot-sending.js'
+import { type CoreOptions, OPENS_SNAPSHOTS } from '../../core/options.js'
+import { isSameSnapshot } from '../../core/snapshot-chunks.js'
 import { Fence } from '../../repair/fence.js'
 import { TestDisk } from './test-disk.test-support.js'
 
@@ -41,7 +41,8 @@ export class DrivenCore {
   }
 
   start(options: Omit<CoreOptions, 'id'>): void {
-    this.core = new RaftCore({ ...options, id: asMemberId(this.id) }, this.disk.recover(), this.hooks.nowMs())
+    const all = { ...options, id: asMemberId(this.id), [OPENS_SNAPSHOTS]: true }
+    this.core = new RaftCore(all, this.disk.recover(), this.hooks.nowMs())
     this.applied = this.core.appliedIndex
   }
 
@@ -89,7 +90,15 @@ export class DrivenCore {
     if (effects.persist !== null) this.disk.issue(effects.persist)
     if (effects.restore !== null) this.applied = Math.max(this.applied, effects.restore.index)
     this.hooks.respond?.(effects)
+    if (effects.restore !== null) this.step({ type: 'applied', index: asIndex(this.applied) })
+    for (const { type, peer } of effects.snapshotHandles ?? []) if (type === 'open') this.step(this.openSnapshot(peer))
     return effects
+  }
+
+  /** Opens the latest snapshot without pinning it, so that reads can fail. */
+  openSnapshot(peer: MemberId): Input {
+    const { snapshot: meta } = this.disk
+    return meta === null ? { type: 'snapshotReadFailed', peer } : { type: 'snapshotOpened', peer, meta }
   }
 
   /** Completes the oldest pending write. Returns false if there is none. */

@@ -92,7 +92,7 @@ export class GoldenCluster {
   }
 
   #observe(id: number, effects: Effects): void {
-    for (const event of effects.events) this.say(`${id} ${showEvent(event)}`)
+    for (const event of effects.events) if (event.type !== 'snapshotTransfer') this.say(`${id} ${showEvent(event)}`)
     if (effects.persist !== null) this.say(`${id} ${showPersist(effects.persist)}`)
     for (const message of effects.messages) this.#send(message)
     if (effects.restore !== null) this.say(`${id} restores its state from snapshot ${effects.restore.index}`)

@@ -74,7 +74,7 @@ function showContent(message: Message): string {
 
 const showRound = (round: number): string => (round === 0 ? '' : ` round=${round}`)
 
-export function showEvent(event: CoreEvent): string {
+export function showEvent(event: Exclude<CoreEvent, { type: 'snapshotTransfer' }>): string {
   switch (event.type) {
     case 'role': {
       const leader = event.leaderId === null ? '' : ` of ${event.leaderId}`

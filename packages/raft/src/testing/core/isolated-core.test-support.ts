@@ -44,6 +44,7 @@ export class IsolatedCore {
   proposals: ProposalOutcome[] = []
   transfers: TransferOutcome[] = []
   chunks: Effects['snapshotChunks'][number][] = []
+  snapshotHandles: NonNullable<Effects['snapshotHandles']>[number][] = []
   snapshotReads: Effects['snapshotReads'][number][] = []
   restored: SnapshotMeta[] = []
   #refs = 0
@@ -73,6 +74,7 @@ export class IsolatedCore {
     this.proposals.push(...effects.proposals)
     this.transfers.push(...effects.transfers)
     this.chunks.push(...effects.snapshotChunks)
+    this.snapshotHandles.push(...(effects.snapshotHandles ?? []))
     this.snapshotReads.push(...effects.snapshotReads)
     if (effects.restore !== null) this.restored.push(effects.restore)
     if (effects.persist !== null) this.disk.issue(effects.persist)
@@ -251,6 +253,16 @@ export const snapshotOf = (index: number, term: number, configuration = configur
   configuration,
   sizeBytes: 10,
   checksum,
+})
+
+export const installResponse = (from: number, term: number, index: number, next: number | 'installed'): Message => ({
+  type: 'installSnapshotResponse',
+  from: asMemberId(from),
+  to: asMemberId(1),
+  term: asTerm(term),
+  snapshotIndex: asIndex(index),
+  nextOffset: next === 'installed' ? 0 : next,
+  installed: next === 'installed',
 })
 
 export const chunkFrom = (from: number, term: number, snapshot: SnapshotMeta, offset = 0, length = 10): Message => ({
