@@ -64,6 +64,7 @@ const PROGRESS: Field = {
     isRemoved: 'value',
     probeSent: 'value',
     inflight: { fields: { $appends: { each: { fields: { lastIndex: 'value', bytes: BYTES } } }, $bytes: BYTES } },
+    snapshot: { fields: { phase: 'value', index: 'value', atMs: 'time', restarts: 'value', reason: REPORTED } },
     sending: {
       fields: {
         meta: 'value',

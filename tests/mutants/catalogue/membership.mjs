@@ -222,7 +222,7 @@ export const membership = [
     patches: [
       [
         'raft/core/leader',
-        'if (targets.has(id))\n            continue;\n        progress.isRemoved = true;\n        leadership.progress.delete(id);',
+        "if (targets.has(id))\n            continue;\n        progress.isRemoved = true;\n        endSnapshot(state, progress, 'the peer was removed');\n        leadership.progress.delete(id);",
         'void id;',
       ],
       [

@@ -242,8 +242,8 @@ export const replication = [
     patches: [
       [
         'raft/core/snapshot-sending',
-        'const { sending } = progress;\n    if (sending === null)\n        return;\n    if (',
-        'const { sending } = progress;\n    if (sending !== null)\n        sending.sentMs = Infinity;\n    if (sending === null || true)\n        return;\n    if (',
+        'const backoffMs = ',
+        'transfer.atMs = Infinity;\n    transfer.phase = "waiting";\n    return;\n    const backoffMs = ',
       ],
     ],
     swarm: ['snapshots', 'disk', 'default'],

@@ -41,8 +41,8 @@ export const snapshots = [
     patches: [
       [
         'raft/log/durable-storage',
-        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting, directory, identity, crc32 }, names);',
-        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting, directory, identity, crc32 }, names).catch(async () => {\n            for (const name of names.splice(0))\n                if (name !== IDENTITY_NAME)\n                    await fileSystem.remove(`${directory}/${name}`);\n            return FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, []);\n        });',
+        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: space?.nonWaiting, directory, identity, crc32 }, names);',
+        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: space?.nonWaiting, directory, identity, crc32 }, names).catch(async () => {\n            for (const name of names.splice(0))\n                if (name !== IDENTITY_NAME)\n                    await fileSystem.remove(`${directory}/${name}`);\n            return FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, []);\n        });',
       ],
     ],
     swarm: ['disk', 'snapshots'],
@@ -76,11 +76,11 @@ export const snapshots = [
     title: 'the state is captured when the file is written, not when its index was taken',
     patches: [
       [
-        'raft/replica/snapshot-taking',
-        'const iterator = this.#machine.snapshot()[Symbol.asyncIterator]();\n        const first = iterator.next();',
-        'let iterator;\n        const first = Promise.resolve();\n        const begin = () => (iterator = this.#machine.snapshot()[Symbol.asyncIterator]());',
+        'raft/replica/snapshot-capture',
+        'const iterator = machine.snapshot()[Symbol.asyncIterator]();\n    const first = iterator.next();',
+        'let iterator;\n    const first = Promise.resolve();\n    const begin = () => (iterator = machine.snapshot()[Symbol.asyncIterator]());',
       ],
-      ['raft/replica/snapshot-taking', 'for (let result = await first;', 'for (let result = await begin().next();'],
+      ['raft/replica/snapshot-capture', 'for (let result = await first;', 'for (let result = await begin().next();'],
     ],
     swarm: ['snapshots', 'default'],
   },
@@ -199,7 +199,7 @@ export const snapshots = [
   {
     key: 'C15',
     title: 'the log is compacted under a running transfer',
-    patches: [['raft/core/snapshot-receiving', 'if (progress.sending !== null)', 'if (false)']],
+    patches: [['raft/core/snapshot-receiving', 'return isLive && hasHandle(', 'return false && hasHandle(']],
     swarm: ['snapshots', 'load'],
     budget: 10,
     tests: ['packages/raft/src/core/paper-snapshots.test.ts'],
@@ -207,7 +207,7 @@ export const snapshots = [
   {
     key: 'C15b',
     title: 'the log is compacted as soon as a transfer has ended, although the peer still needs what was written meanwhile',
-    patches: [['raft/core/snapshot-receiving', 'if (nowMs < progress.catchUp.keepLogUntilMs)', 'if (false)']],
+    patches: [['raft/core/snapshot-receiving', 'if (isLive && nowMs < progress.catchUp.keepLogUntilMs)', 'if (false)']],
     swarm: ['snapshots', 'load'],
     budget: 10,
     tests: ['packages/raft/src/core/paper-snapshots.test.ts'],
