@@ -46,6 +46,16 @@ describe('status', () => {
     expect(err).toContain('warning: the replacement of n1 (id-n1) by a new member (new) has not finished')
   })
 
+  it("shows a snapshot transfer's progress, and why it started again", async () => {
+    const [port = 0] = await freePorts(1)
+    const endpoint = `127.0.0.1:${port}`
+    const snapshot = { phase: 'sending', storedBytes: 2 ** 20, sizeBytes: 2 ** 22, restarts: 2, reason: 'the peer has restarted' } as const
+    const leader = report('n1', [listed('n1', endpoint), listed('n2', endpoint)], { role: 'leader', peers: [{ id: 'id-n2', snapshot }] })
+    await serve(port, JSON.stringify(leader))
+    const { err } = await run(['status', '--endpoints', endpoint])
+    expect(err).toBe('n2 needs a snapshot from n1: 1.0 of 4.0 MiB sent; restarts: 2, last reason: the peer has restarted\n')
+  })
+
   it('warns of divergence that a member reports or that the state hashes show', async () => {
     const [a = 0, b = 0] = await freePorts(2)
     const divergence = { text: 'the state differs from that of n1 at index 4' }

@@ -1,4 +1,5 @@
 import { type DialOptions, httpGet } from '@balsa/node/internal'
+import type { PeerReplication } from '@balsa/raft'
 
 /** The response of a member's /status page. Other fields are passed through to JSON output. */
 export interface MemberReport {
@@ -26,6 +27,8 @@ export interface MemberReport {
   readonly stateHashIndex: number
   /** Set if the member has detected that another member's state differs from its own. */
   readonly divergence?: { readonly text: string } | null
+  /** The leader's view of the others. Members before release 0.10.0 do not report `snapshot`. */
+  readonly peers?: readonly (Pick<PeerReplication, 'snapshot'> & { readonly id: string })[]
   readonly members: readonly {
     readonly id: string
     readonly name: string

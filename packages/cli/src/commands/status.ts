@@ -66,8 +66,30 @@ export async function status(flags: CommonFlags, io: Io): Promise<ExitCode> {
   else await io.out(table(withoutDetails(COLUMNS), rows.map(withoutDetails), tableWidth(io), painter(reports, io)))
   const versions = versionSummary(reports)
   if (versions !== null && (options.output === 'table' || versions.isUpgrading)) io.err(versions.text)
+  for (const line of transfers(reports)) io.err(`${escapeControl(line)}\n`)
   for (const warning of warnings(reports)) io.err(`warning: ${escapeControl(warning)}\n`)
   return reports.some((report) => report.status === null) ? EXIT.unreachable : EXIT.ok
+}
+
+const mib = (bytes: number): string => (bytes / 1024 ** 2).toFixed(1)
+
+/** Describes each snapshot that a leader is sending, or is trying to send. */
+function transfers(reports: readonly EndpointReport[]): readonly string[] {
+  return reports.flatMap(({ name: leader, status }) =>
+    (status?.peers ?? []).flatMap(({ id, snapshot }) => {
+      if (snapshot === undefined) return []
+      const { phase, storedBytes, sizeBytes, restarts, reason } = snapshot
+      const progress = {
+        waiting: restarts === 0 ? 'waiting for it to respond' : 'waiting for the next attempt',
+        opening: 'preparing it',
+        sending: `${mib(storedBytes)} of ${mib(sizeBytes)} MiB sent`,
+        paused: 'paused until it responds',
+      }[phase]
+      const name = status?.members.find((member) => member.id === id)?.name || id
+      const setbacks = restarts === 0 ? '' : `; restarts: ${restarts}, last reason: ${reason}`
+      return [`${name} needs a snapshot from ${leader}: ${progress}${setbacks}`]
+    }),
+  )
 }
 
 function painter(reports: readonly EndpointReport[], io: Io): (text: string, row: number) => string {
