@@ -212,6 +212,29 @@ describe('self-repair', { timeout: 60_000 }, () => {
     expect(warned().match(/repaired by a reset/g)).toHaveLength(2)
   })
 
+  it('resolves with join once the member has the data and votes, even if the transfer outlasts openTimeoutMs', async () => {
+    const place = await placesFor('a', 'b', 'c')
+    const settings = {
+      initial: { text: '' },
+      commands: { set: (state: { text: string }, text: string) => void (state.text = text) },
+      snapshots: { maxLogBytes: 1000, trailingEntries: 0 },
+    }
+    await (await replicate({ ...settings, dataDir: place('a').dataDir })).close()
+    const slow = { core: { snapshotChunkBytes: 10_000, absenceMs: 0 }, limits: { snapshotBytesPerSecond: 200_000 }, openTimeoutMs: 3000 }
+    const start = async (id: string) => {
+      const member = await replicate({ ...settings, ...slow, ...place(id), secret: 's'.repeat(32), join: id !== 'a' })
+      onTestFinished(() => member.close())
+      return member
+    }
+    const founder = await start('a')
+    await founder.commands.set('x'.repeat(500_000))
+    await vi.waitUntil(() => founder.status().firstIndex > 1, 30_000)
+    const [b] = await Promise.all([start('b'), start('c')])
+    await founder.close()
+    expect(await b.read(({ text }) => text.length)).toBe(500_000)
+    await b.commands.set('written without the founder')
+  })
+
   it('a stale read on a joining member waits for a leader until its deadline', async () => {
     const place = await placesFor('a', 'b', 'c')
     const { c: address = '', ...members } = place('c').members

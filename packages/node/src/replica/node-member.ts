@@ -24,6 +24,7 @@ import { withCredentials } from '../credentials.js'
 import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'
 import { accessOf, findPlace } from '../peer-discovery.js'
 import { raiseVersionWhenSupported } from './first-version.js'
+import { untilJoined } from './joining-wait.js'
 import type { OperatingOptions } from './operating-options.js'
 import { ReplicaFront } from './replica-front.js'
 import { SupervisedReplica } from './supervised-replica.js'
@@ -77,6 +78,7 @@ export async function openNodeMember<Result, Query, Answer>(
       return planMember(all, ports, await placeOf(all, ports, warn), warn)
     }),
   )
+  if (options.join === true || options.cluster?.joins === true) await untilJoined(member.replica, { ...options, warn })
   return member
 }
 
