@@ -7,7 +7,7 @@ import {
   type WatchedEvents,
   type WatchRequest,
 } from '@balsa/machine/internal'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type ErrorCode } from '@balsa/raft'
 
 /** The reads that check a server's history if it has no epochs. A `fresh` read is linearizable. */
 export interface HistoryProbes {
@@ -23,7 +23,7 @@ interface Anchor {
 }
 
 /** Permanent errors that say nothing about the server's history. The check passes after them. */
-const INCONCLUSIVE: ReadonlySet<string> = new Set(['COMPACTED', 'PERMISSION_DENIED', 'UNSUPPORTED', 'INVALID'])
+const INCONCLUSIVE: ReadonlySet<ErrorCode> = new Set(['COMPACTED', 'PERMISSION_DENIED', 'UNSUPPORTED', 'INVALID'])
 
 /**
  * What a client has seen of its cluster's history. At cluster version 2 that is an epoch and a revision, which identify the history

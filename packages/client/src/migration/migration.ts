@@ -7,7 +7,7 @@ import { prefixRange } from '@balsa/kv/internal'
 import { bytesEqual, compareBytes, type KeyRange } from '@balsa/machine/internal'
 import { KVService, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
-import { BalsaError, type Clock, type Crc32, type Random } from '@balsa/raft'
+import { BalsaError, type Clock, type Crc32, type ErrorCode, type Random } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
 import { type Changed, changesFrom, isDeletion } from './follow.js'
 import { summarize, pairsAt, isUnleased, joinByKey } from './key-space.js'
@@ -67,7 +67,7 @@ const REPORT_EVERY = 100
 const MAX_COMPARISONS = 5
 
 /** Transient errors, after which `follow` retries. */
-const TRANSIENT: ReadonlySet<string> = new Set(['UNAVAILABLE', 'NO_LEADER', 'DEADLINE', 'OVERLOADED', 'OUTCOME_UNKNOWN'])
+const TRANSIENT: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'DEADLINE', 'OVERLOADED', 'OUTCOME_UNKNOWN'])
 
 interface Listed {
   readonly key: Uint8Array

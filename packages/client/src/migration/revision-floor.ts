@@ -4,7 +4,7 @@
  */
 import { StoreService } from '@balsa/proto/balsa-v1'
 import { KVService } from '@balsa/proto/etcdserverpb'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type ErrorCode } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
 import { summarize } from './key-space.js'
 import { PROGRESS_KEY } from './progress-record.js'
@@ -14,7 +14,7 @@ const HEADROOM = 128
 /** A target that cannot bump its revision is raised by one dummy write per revision. This is the largest gap that is closed that way. */
 const MAX_PADDING = 1_000_000
 /** Errors which mean that BumpRevision is unavailable: the target is etcd or at cluster version 1, or the user is not root. */
-const CANNOT_BUMP: ReadonlySet<string> = new Set(['UNSUPPORTED', 'INVALID', 'FEATURE_UNAVAILABLE', 'PERMISSION_DENIED'])
+const CANNOT_BUMP: ReadonlySet<ErrorCode> = new Set(['UNSUPPORTED', 'INVALID', 'FEATURE_UNAVAILABLE', 'PERMISSION_DENIED'])
 
 export class RevisionFloor {
   readonly #to: EtcdClient

@@ -6,12 +6,12 @@ import { Waiting } from './waiting.js'
 import type { KeyValueStore } from '../key-value-store.js'
 import type { CallOptions } from '../store-types.js'
 import type { StoreBackend } from './backend.js'
-import type { Commands } from './commands.js'
+import type { RawCommands } from './commands.js'
 
 /** The dependencies of calls that take several requests. */
 export interface MultiStepEnvironment {
   readonly store: KeyValueStore
-  readonly commands: Commands
+  readonly commands: RawCommands
   readonly clock: Clock
   readonly random: Random
   readonly defaultDeadlineMs: number

@@ -6,7 +6,7 @@ import type { CallName } from './call-options.js'
 import type { Draft } from './draft.js'
 
 /** Sends raw commands, for calls that need one command on a current cluster but several requests on an older cluster or etcd. */
-export interface Commands {
+export interface RawCommands {
   /** Returns false if the cluster version is known to be too old for the feature. */
   mayHave(rule: 'counterCommands' | 'keyExpiry' | 'lockCommand' | 'windowCounters'): boolean
   readonly order: CallOrder

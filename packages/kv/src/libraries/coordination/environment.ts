@@ -1,7 +1,7 @@
 import type { LockLedger, Suspensions } from '@balsa/machine/internal'
 import type { BalsaError, Clock, Random } from '@balsa/raft'
 import type { KeyValueStore } from '../../api/key-value-store.js'
-import type { Commands } from '../../api/calls/commands.js'
+import type { RawCommands } from '../../api/calls/commands.js'
 
 export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>
 
@@ -9,7 +9,7 @@ export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | '
 export interface CoordinationEnvironment {
   readonly store: LeaseCalls & Pick<KeyValueStore, 'put' | 'range' | 'watch'> & Partial<Pick<KeyValueStore, 'transaction'>>
   /** Sends the single lock command. If absent, locks use only the calls of `store`. */
-  readonly commands?: Commands | undefined
+  readonly commands?: RawCommands | undefined
   readonly clock: Clock
   readonly suspensions?: Suspensions | undefined
   readonly random: Random

@@ -1,4 +1,4 @@
-import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type ErrorCode, type Timer } from '@balsa/raft'
 import { lockFootprint } from '../../api/order/footprint.js'
 import { ordered } from '../../api/order/order-option.js'
 import type { GrantOptions } from '../../api/store-types.js'
@@ -22,9 +22,9 @@ const RELEASING_MS = 3000
 const REVOKE_AGAIN_MS = 200
 
 /** After these errors no keep-alive will succeed. */
-const FINAL: ReadonlySet<string> = new Set(['LEASE_NOT_FOUND', 'STOPPED', 'INVALID'])
+const FINAL: ReadonlySet<ErrorCode> = new Set(['LEASE_NOT_FOUND', 'STOPPED', 'INVALID'])
 /** Transient errors: the same call may succeed a little later. */
-export const TRANSIENT: ReadonlySet<string> = new Set(['DEADLINE', 'OVERLOADED'])
+export const TRANSIENT: ReadonlySet<ErrorCode> = new Set(['DEADLINE', 'OVERLOADED'])
 
 /** A reading of the monotonic clock, and of the time that it has missed. */
 interface Moment {

@@ -3,7 +3,7 @@
  * create revision is the holder. Each waiter watches only its predecessor, so a release wakes one waiter.
  */
 import { bytesEqual, drawLockLease, keyToString, MIN_LEASE_TTL_MS, queueKey } from '@balsa/machine/internal'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type ErrorCode } from '@balsa/raft'
 import { toBytes, toNumber } from '../../api/calls/selection.js'
 import type { BytesLike, CallOptions, KeyValue, ReadOptions, Transaction } from '../../api/store-types.js'
 import { forLibrary } from '../../api/calls/watch-limit.js'
@@ -35,7 +35,7 @@ const LEAVING_MS = 250
 const LONGEST_PAUSE_MS = 2000
 
 /** Errors that a retry cannot fix, at least not without an operator. */
-const FINAL: ReadonlySet<string> = new Set([
+const FINAL: ReadonlySet<ErrorCode> = new Set([
   'NO_SPACE',
   'CORRUPT_ALARM',
   'INVALID',

@@ -1,11 +1,11 @@
 /** etcd counters that have no counterpart among Balsa's own metrics. */
 import type { OperationOutcome } from '@balsa/machine/internal'
-import { BalsaError } from '@balsa/raft'
+import { BalsaError, type ErrorCode } from '@balsa/raft'
 import { metricHeader } from '../../base/metrics/registry.js'
 
 /** A read that takes longer counts as slow. etcd repeats a ReadIndex request after this time. */
 const SLOW_READ_MS = 500
-const NO_QUORUM: ReadonlySet<string> = new Set(['DEADLINE', 'NO_LEADER', 'NOT_LEADER', 'LEADERSHIP_LOST', 'UNAVAILABLE'])
+const NO_QUORUM: ReadonlySet<ErrorCode> = new Set(['DEADLINE', 'NO_LEADER', 'NOT_LEADER', 'LEADERSHIP_LOST', 'UNAVAILABLE'])
 
 export class EtcdCounters {
   readonly operations = { put: 0, delete: 0, range: 0, txn: 0 }
