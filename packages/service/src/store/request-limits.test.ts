@@ -18,4 +18,10 @@ describe('request limits', () => {
     expect(codeOf(100, { maxRequestBytes: 1000 })).toBe('TOO_LARGE')
     expect(excessOfTxn(puts(129), DEFAULT_REQUEST_LIMITS)?.code).toBe('TOO_MANY_OPERATIONS')
   })
+
+  it('accepts a write of exactly maxRequestBytes', () => {
+    const limits = { ...DEFAULT_REQUEST_LIMITS, maxRequestBytes: 100 }
+    const codeOf = (bytes: number) => excessOf({ type: 'put', stamp: null, key, value: new Uint8Array(bytes - key.length) }, limits)?.code
+    expect({ atLimit: codeOf(100), above: codeOf(101) }).toEqual({ atLimit: undefined, above: 'TOO_LARGE' })
+  })
 })
