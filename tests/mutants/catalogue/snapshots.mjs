@@ -235,14 +235,6 @@ export const snapshots = [
     tests: ['packages/raft/src/replica/driver.test.ts'],
   },
   {
-    key: 'C17',
-    title: 'a second snapshot that arrives while the first is installed is lost',
-    patches: [['raft/replica/apply-loop', 'if (this.#restore !== pending) {', 'if (false) {']],
-    swarm: ['snapshots', 'disk', 'network'],
-    budget: 10,
-    tests: ['packages/raft/src/replica/apply-loop.test.ts'],
-  },
-  {
     key: 'C18',
     title: 'after an installation the entry at the snapshot’s index is applied again',
     patches: [

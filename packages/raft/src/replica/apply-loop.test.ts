@@ -272,46 +272,19 @@ describe('apply loop', () => {
     expect(loop.appliedIndex).toBe(4)
   })
 
-  it('ignores a snapshot that is older than the applied state', async () => {
+  it('stops on a snapshot that is older than the applied state', async () => {
     inMemory('a', 'b', 'c')
     commit(3)
     await settle()
     install(2, 'old state')
-    loop.restore(metaOf(2), Promise.resolve())
-    loop.pump()
-    await settle()
+    expect(() => loop.restore(metaOf(2), Promise.resolve())).toThrow(expect.objectContaining({ code: 'INVARIANT' }))
     expect(machine.words).toEqual(['a', 'b', 'c'])
     expect(restored).toEqual([])
   })
 
-  it('skips a snapshot if a second one arrives before it is installed', async () => {
-    let first = (): void => undefined
-    loop.restore(metaOf(4), new Promise<void>((resolve) => (first = resolve)))
-    loop.pump()
-    install(8, 'newer')
-    loop.restore(metaOf(8), Promise.resolve())
-    first()
-    await settle()
-    expect(restored).toEqual([8])
-    expect(machine.words).toEqual(['newer'])
-  })
-
-  it('restores a second snapshot after the restore in progress', async () => {
-    let open = (): void => undefined
-    machine.restoreGate = new Promise((resolve) => (open = resolve))
-    install(4, 'older')
+  it('stops on a second snapshot until the first is restored', () => {
     loop.restore(metaOf(4), Promise.resolve())
-    loop.pump()
-    await settle()
-    expect(loop.readable).toBe(false)
-    install(8, 'newer')
-    loop.restore(metaOf(8), Promise.resolve())
-    loop.pump()
-    open()
-    await settle()
-    expect(restored).toEqual([4, 8])
-    expect(machine.words).toEqual(['newer'])
-    expect(loop.readable).toBe(true)
+    expect(() => loop.restore(metaOf(8), Promise.resolve())).toThrow(expect.objectContaining({ code: 'INVARIANT' }))
   })
 
   it('restores a snapshot that arrives during a log read, and discards the read', async () => {

@@ -67,7 +67,7 @@ type Phase = 'ready' | 'awaitingDisk' | 'awaitingInstall' | 'applying' | 'restor
 const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
   ready: ['applying', 'awaitingDisk', 'awaitingInstall'],
   awaitingDisk: ['ready'],
-  awaitingInstall: ['ready', 'restoring', 'yielding'],
+  awaitingInstall: ['restoring'],
   applying: ['yielding'],
   restoring: ['yielding'],
   yielding: ['ready'],
@@ -173,6 +173,8 @@ export class ApplyLoop<Result> {
 
   /** Queues a snapshot from the leader. It is restored before any further entry, and the entries that it covers are skipped. */
   restore(meta: SnapshotMeta, installed: Promise<unknown>): void {
+    invariant(this.#restore === null && this.#phase !== 'restoring', 'a snapshot is installed only once the last one is restored')
+    invariant(meta.index > this.#position.index, 'a snapshot is ahead of the state that it replaces', { index: meta.index })
     this.#restore = { meta, installed }
     if (meta.index > this.#commitIndex) this.#commitIndex = meta.index
   }
@@ -382,15 +384,8 @@ export class ApplyLoop<Result> {
   #beginRestore(pending: PendingRestore): void {
     this.#enter('awaitingInstall')
     this.#await(pending.installed, () => {
-      // Skip this snapshot if a later one has superseded it.
-      if (this.#restore !== pending) {
-        this.#enter('ready')
-        this.pump()
-        return
-      }
       this.#restore = null
-      if (pending.meta.index <= this.#position.index) this.#finishBatch(() => undefined)
-      else this.#await(this.#replaceState(pending.meta), () => this.#restored(pending.meta))
+      this.#await(this.#replaceState(pending.meta), () => this.#restored(pending.meta))
     })
   }
 

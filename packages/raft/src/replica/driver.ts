@@ -476,6 +476,8 @@ export class Driver<Result> {
 
   /** Starts a log write. Returns null if it completed synchronously, in which case the core is told in this iteration. */
   #persist(effect: PersistEffect): Promise<void> | null {
+    const first = effect.entries[0]?.index ?? Infinity
+    invariant(first > this.applyLoop.appliedIndex, 'a write never replaces an applied entry')
     this.#transport.flush?.()
     this.#automatic?.writeBegan(this.#clock.now())
     this.stalls.writeBegan()

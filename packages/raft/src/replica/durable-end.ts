@@ -1,4 +1,5 @@
 import type { PersistEffect } from '../core/effects.js'
+import { invariant } from '../base/errors.js'
 import type { LogIndex } from '../base/types.js'
 import { asIndex } from '../base/types.js'
 
@@ -33,7 +34,8 @@ export class DurableEnd {
   /** Called when the oldest write in flight is durable. */
   ended(): void {
     const done = this.#pending.shift()
-    if (done === undefined || done.last === 0) return
+    invariant(done !== undefined, 'only a write that has begun can end')
+    if (done.last === 0) return
     let index = done.last
     for (const { first } of this.#pending) index = Math.min(index, Math.max(0, first - 1))
     this.#move(index)

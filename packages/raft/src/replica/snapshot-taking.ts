@@ -269,6 +269,7 @@ export class SnapshotTaker<Result> {
     const isCopyForPeer = this.#compactionKind === 'reference' && this.#waiters.every(({ isPeer }) => isPeer)
     this.#phase = { type: 'writing', sinceMs: this.#space?.clock.now() ?? 0, isCopyForPeer }
     this.#log.appliedBytes = 0
+    invariant(index <= this.#core.lastIndex, 'a snapshot ends at an entry of the log', { index })
     const configuration = this.#core.configurationAt(index)
     const mayGiveUp = isCopyForPeer || this.#space?.givesWay === true
     const write = (chunks: AsyncIterable<Uint8Array> | null) =>
@@ -329,6 +330,8 @@ export class SnapshotTaker<Result> {
   #written(meta: SnapshotMeta, kind: Kind): void {
     if (this.#stopped) return
     invariant(this.#phase.type === 'writing', 'one snapshot at a time')
+    const stored = this.#storage.snapshots.latest?.index ?? 0
+    invariant(stored >= meta.index, 'the log is compacted only below a stored snapshot', { index: meta.index, stored })
     this.#phase = IDLE
     if (kind === 'whole') this.#backoffMs = MIN_RETRY_MS
     this.#covered(meta, kind)
