@@ -1,5 +1,7 @@
 /** A program loads only the code that it uses, and code that loads late works under a test runner's fakes. */
 import assert from 'node:assert/strict'
+import { cpSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { appDirectory } from './apps.mjs'
 
@@ -43,6 +45,29 @@ for (const [call, parts] of Object.entries({
     write('app.cjs', `require('balsa').${call}.then((opened) => opened.close()).then(() => { ${PRINT_PARTS} })`)
     const app = start(['app.cjs', members.a])
     assert.deepEqual([await app.exited, app.output()], [0, `${parts}\n`])
+  })
+}
+
+for (const opening of [
+  "openStore({ dataDir: 'data', shared: true }).then(() => balsa.openStore({ dataDir: 'data', shared: true }))",
+  `Replica.open({ dataDir: 'data', id: 'a', members: { a: process.argv[2] }, stateMachine: ${MACHINE} })`,
+  `replicate({ dataDir: 'data', ${PROGRAM} })`,
+]) {
+  test(`a backup says to restart after a deploy has deleted the package's files: ${opening.slice(0, 12)}`, LIMIT, async (context) => {
+    const { directory, members, write, start } = await appDirectory(context)
+    cpSync(new URL('.', import.meta.resolve('balsa')), join(directory, 'copy'), { recursive: true })
+    write(
+      'app.cjs',
+      `const balsa = require('./copy/index.cjs')
+      balsa.${opening}.then(async (opened) => {
+        require('node:fs').rmSync('copy', { recursive: true })
+        await opened.backup('saved').catch(({ code, hint }) => console.log(code, hint))
+        process.exit()
+      })`,
+    )
+    const app = start(['app.cjs', members.a])
+    await app.exited
+    assert.match(app.output(), /^UNAVAILABLE Restart this process/)
   })
 }
 

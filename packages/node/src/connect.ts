@@ -5,6 +5,7 @@ import { BalsaError } from '@balsa/raft'
 import { checkOptions, type OptionKinds } from '@balsa/raft/internal'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
+import { lateCode } from './late-code.js'
 import { processWarning, SecretAccess } from './secret-access.js'
 
 /** Options of {@link connect} for client ports. */
@@ -126,7 +127,7 @@ async function openClient(options: AnyOptions, warn: (message: string) => void):
       return whenReachable(client, credentials, () => client.status(call))
     }
     case 'etcd': {
-      const store = (await import('./etcd-store.js')).openEtcdStore(common, credentials)
+      const store = (await lateCode('connect', import('./etcd-store.js'))).openEtcdStore(common, credentials)
       return whenReachable(store, credentials, () => store.reached(call))
     }
     default:

@@ -5,6 +5,7 @@ import { checkOptions, type OptionKinds } from '@balsa/raft/internal'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server/internal'
 import { CLUSTER_OPTIONS, type ClusterOptions, readClusterOptions } from './cluster-options.js'
 import type { BackupInfo } from './embedded/management-types.js'
+import { lateCode } from './late-code.js'
 import { applicationCalls } from './replica/application-calls.js'
 import type { NodeReplica } from './replica/node-replica-type.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingOptions } from './replica/operating-options.js'
@@ -69,7 +70,7 @@ export const Replica = {
   async createBackup(path: string, chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<BackupInfo> {
     // A stream may fail before it is read, which would be an uncaught exception. Reading it reports that error too.
     if (chunks instanceof EventEmitter) chunks.on('error', () => undefined)
-    const { backUpChunks } = await import('./replica/replica-backup.js')
+    const { backUpChunks } = await lateCode('createBackup', import('./replica/replica-backup.js'))
     return backUpChunks(path, chunks)
   },
 

@@ -1,7 +1,7 @@
 /** Writes the state to a backup file: on request, and before a diverged state is replaced. */
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type BackupInfo, backupState } from '@balsa/node/internal'
+import { type BackupInfo, backupState, lateCode } from '@balsa/node/internal'
 import { messageOf } from '@balsa/raft/internal'
 import type { MachineHooks } from './command-machine.js'
 import type { InstancePorts } from './member-context.js'
@@ -9,7 +9,7 @@ import type { InstancePorts } from './member-context.js'
 const RETRY_MS = 1000
 
 export async function saveState(path: string, index: number, state: () => AsyncIterable<Uint8Array>): Promise<BackupInfo> {
-  const { saveBackup } = await import('@balsa/node/internal/save-backup')
+  const { saveBackup } = await lateCode('backup', import('@balsa/node/internal/save-backup'))
   return saveBackup(path, () => backupState(index, state()))
 }
 

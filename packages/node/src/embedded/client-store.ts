@@ -8,6 +8,7 @@ import type { BackendListener } from '@balsa/kv/internal'
 import { BalsaError, type Identity } from '@balsa/raft'
 import { findIdentity, invariant } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
+import { lateCode } from '../late-code.js'
 import { SecretAccess } from '../secret-access.js'
 import { ManagedStore } from './managed-store.js'
 import type { BackupInfo, StoreStatus } from './management-types.js'
@@ -136,7 +137,7 @@ export class ClientStore extends ManagedStore {
   }
 
   async #backup(request: BackupRequest): Promise<BackupInfo> {
-    const { saveRemoteBackup } = await import('./remote-backup.js')
+    const { saveRemoteBackup } = await lateCode('backup', import('./remote-backup.js'))
     // The read moves this client to a member that can serve the backup.
     await this.#read(request.timeoutMs, request.stale)
     return saveRemoteBackup(this.#access, this.#backend.endpoint, request, this.#backend.signal)

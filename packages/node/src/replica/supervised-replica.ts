@@ -14,6 +14,7 @@ import type { ReplicaMetrics } from '@balsa/server/internal'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
+import { lateCode } from '../late-code.js'
 import type { OperatingCalls } from './operating-options.js'
 import type { OpenSnapshots } from './replica-backup.js'
 import type { ReplicaFront } from './replica-front.js'
@@ -91,7 +92,7 @@ export class SupervisedReplica {
 
   async backup(path: string, options: ManagementOptions): Promise<BackupInfo> {
     const request = backupRequest(path, options, this.#parts.deadlineMs)
-    const { backUpReplica } = await import('./replica-backup.js')
+    const { backUpReplica } = await lateCode('backup', import('./replica-backup.js'))
     const { replica, machine } = this.#parts.lifecycle.front
     return this.#guard(backUpReplica(replica, machine, request, this.#openSnapshots))
   }

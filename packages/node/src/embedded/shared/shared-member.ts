@@ -8,6 +8,7 @@ import type { LocalChannel } from '@balsa/kv/internal'
 import { Incarnation } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { type Connection, type ConnectionHandlers, messageOf } from '@balsa/raft/internal'
+import { lateCode } from '../../late-code.js'
 import { FileLedger } from '../lock-ledger.js'
 import type { MemberHandle } from '../managed-store.js'
 import type { ManagementRequest } from '../management.js'
@@ -127,7 +128,7 @@ export class SharedMember implements MemberHandle {
     for (;;) {
       const route = await reachMember()
       if (route instanceof MemberThread) return route.manage(request)
-      const { saveRemoteBackup } = await import('../remote-backup.js')
+      const { saveRemoteBackup } = await lateCode('backup', import('../remote-backup.js'))
       try {
         return await saveRemoteBackup(access, NOMINAL_ENDPOINT, request, this.#link.signal)
       } catch (error) {
