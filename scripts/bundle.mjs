@@ -112,25 +112,22 @@ async function writeLibraries() {
   const compiled = (/** @type {string} */ name) => join(BALSA, `dist/${name}.js`)
   const libraries = await inlinedLibraries()
   const entries = Object.fromEntries(entryPoints().map(({ name, file }) => [name, file]))
-  const worker = writeWorker(join(root, 'packages/node/dist/embedded/member.worker.js'), libraries, BUNDLE)
-  const [chunks] = await Promise.all([
-    linkEntries(
-      {
-        input: { ...entries, balsactl: compiled('bin/balsactl') },
-        external: isExternal,
-        plugins: [libraries, sharedWorker(worker), LATE_BUILTINS, LATE_CALLS],
-      },
-      {
-        keyv: compiled('keyv'),
-        connect: join(root, 'packages/node/dist/connect.js'),
-        index: compiled('index'),
-        shared: join(root, 'packages/node/dist/embedded/shared/shared-member.js'),
-        replica: join(root, 'packages/node/dist/replica/node-member.js'),
-        store: join(root, 'packages/server/dist/member/member-parts.js'),
-      },
-    ),
-    worker,
-  ])
+  const worker = await writeWorker(join(root, 'packages/node/dist/embedded/member.worker.js'), libraries, BUNDLE)
+  const chunks = await linkEntries(
+    {
+      input: { ...entries, balsactl: compiled('bin/balsactl') },
+      external: isExternal,
+      plugins: [libraries, sharedWorker(worker), LATE_BUILTINS, LATE_CALLS],
+    },
+    {
+      keyv: compiled('keyv'),
+      connect: join(root, 'packages/node/dist/connect.js'),
+      index: compiled('index'),
+      shared: join(root, 'packages/node/dist/embedded/shared/shared-member.js'),
+      replica: join(root, 'packages/node/dist/replica/node-member.js'),
+      store: join(root, 'packages/server/dist/member/member-parts.js'),
+    },
+  )
   writeCommonJs(chunks, BUNDLE)
 }
 

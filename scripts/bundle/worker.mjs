@@ -19,12 +19,12 @@ const SEPARATOR = '`,\n`'
 
 /**
  * Makes the bundle use the files that `writeWorker` writes.
- * @param {ReturnType<typeof writeWorker>} files @returns {import('rolldown').Plugin}
+ * @param {Awaited<ReturnType<typeof writeWorker>>} files @returns {import('rolldown').Plugin}
  */
 export const sharedWorker = (files) => ({
   name: 'shared-worker',
-  resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: async () => ({ id: `./${(await files).source}`, external: 'absolute' }) },
-  load: { filter: { id: /worker-files\.js$/ }, handler: async () => `export const WORKER_FILES = ${JSON.stringify(await files)}` },
+  resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${files.source}`, external: 'absolute' }) },
+  load: { filter: { id: /worker-files\.js$/ }, handler: () => `export const WORKER_FILES = ${JSON.stringify(files)}` },
 })
 
 /**
