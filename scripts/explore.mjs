@@ -1,11 +1,13 @@
 // @ts-check
 /**
- * npm run explore: visits every state that the Raft core can reach within a scenario's bounds, and checks Raft's safety properties in each.
+ * npm run explore: visits every state that the Raft core can reach within a scenario's bounds, and checks Raft's safety properties in each,
+ * and progress from each state of a snapshot scenario.
  * It then plants the scenario's mutants, each of which must cause a violation. See docs/search.md.
  *
  *   --all            the large scenarios too (default: the small ones, which are part of test:full)
  *   --only A,B       these scenarios
  *   --mutant KEY     searches the core with this mutant, and prints the trace of its violation
+ *   --core-mutants   plants each mutant of the core, searches until a scenario catches it, and prints how many were caught
  *   --states N       gives up after N states of one search (default 10000000)
  *   --table          prints the scenarios and their numbers of states as Markdown, and plants no mutants
  *   --no-build       uses the last build
@@ -15,7 +17,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { loadSearch } from '../tests/explore/bundle.mjs'
-import { mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
+import { catalogue, mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
 import { run, seconds } from './processes.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
@@ -25,6 +27,7 @@ const flags = readFlags(import.meta.url, {
   all: { type: 'boolean' },
   only: { type: 'string' },
   mutant: { type: 'string' },
+  'core-mutants': { type: 'boolean' },
   states: { type: 'string', default: '10000000' },
   table: { type: 'boolean' },
   'no-build': { type: 'boolean' },
@@ -36,6 +39,7 @@ const { SCENARIOS, describeBounds, search } = await loadSearch(flags.mutant === 
 let passed = 0
 let failed = 0
 
+if (flags['core-mutants']) await plantAll()
 if (flags.table) console.log('| Scenario | Start | Bounds | States | Mutants |\n|---|---|---|--:|---|')
 for (const scenario of chosenScenarios()) {
   explore(scenario)
@@ -90,6 +94,32 @@ function explore({ name, start, bounds, mutants }) {
   } else {
     report(true, `${name}: holds in all ${states} states (${seconds(performance.now() - startMs)})`)
   }
+}
+
+/** A mutant that survives is no failure here, because many change only what the search leaves out, such as timing. */
+async function plantAll() {
+  const keys = catalogue.filter(({ patches }) => patches.some(([file]) => file?.startsWith('raft/core/'))).map(({ key }) => key)
+  const survivors = []
+  for (const key of keys) {
+    const finding = await firstFinding(key).catch((/** @type {Error} */ error) =>
+      console.log(`${key} cannot be searched: ${error.message}`),
+    )
+    if (finding === undefined) survivors.push(key)
+    console.log(`${key.padEnd(6)}${finding ?? 'survives'} (${mutantOf(key).title})`)
+  }
+  console.log(`${keys.length - survivors.length} of ${keys.length} mutants caught. Not caught: ${survivors.join(', ')}`)
+  process.exit()
+}
+
+/** @param {string} key */
+async function firstFinding(key) {
+  const planted = await loadSearch(patchesOf(key))
+  const isNamed = (/** @type {Scenario} */ { mutants }) => Number(mutants.includes(key))
+  for (const { name, bounds } of chosenScenarios().sort((a, b) => isNamed(b) - isNamed(a))) {
+    const result = planted.search(bounds, maxStates)
+    if (result.outcome === 'violated') return `violates ${result.property} in ${name}`
+  }
+  return undefined
 }
 
 /** @param {Scenario} scenario @param {string} key */

@@ -87,6 +87,7 @@ export const fullSuites = [
   BUILD,
   { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '20'), VIRTUAL) },
   { name: 'sim-commit', overlaps: true, run: program(script('sim', '--no-build', '--from-commit', '--seeds', '10'), VIRTUAL) },
+  { name: 'sim-transfers', overlaps: true, run: program(script('sim', '--no-build', '--profile', 'transfers', '--seeds', '120'), VIRTUAL) },
   { name: 'explore', overlaps: true, run: program(script('explore', '--no-build'), VIRTUAL) },
   { name: 'lab-slow', overlaps: true, run: program(lab('--filter', SLOW_SCENARIOS.join(), '--skip', SOAK_SCENARIOS.join()), VIRTUAL) },
   { name: 'unit-virtual', overlaps: true, run: slowUnitTests(true, VIRTUAL.deadlineMs) },
@@ -131,6 +132,9 @@ export const soakSuites = [
   ...longSuites.map(({ name, run }) => resumable(`soak-${name}`, () => run)),
   ...['24', 'newest'].map((release) => resumable(`node-${release}`, () => processTestsOn(release))),
   resumable('fresh-seeds', freshSeeds),
+  resumable('fresh-transfers', ({ seed }) =>
+    program(script('sim', '--no-build', '--profile', 'transfers', '--from', seed, '--seeds', '3000'), SOAK),
+  ),
   resumable('fresh-lab', ({ seed }) => program(lab('--seed', seed, '--repeat', '10'), SOAK)),
   resumable('all-searches', () => program(['npm', 'run', 'explore', '--', '--no-build', '--all'], SOAK)),
   resumable('all-mutants', () => program(script('mutants', '--no-build', '--no-table'), SOAK)),

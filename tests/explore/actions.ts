@@ -9,10 +9,12 @@ export type Action =
   | { readonly type: 'timeout' }
   /** A long pause, after which a message arrives before the timers fire. It ends leader stickiness. */
   | { readonly type: 'pause' }
+  /** Time passes on a leader. Only the check of progress does this, and no bound limits it. */
+  | { readonly type: 'wait' }
   /** The oldest pending write completes. */
   | { readonly type: 'persist' }
-  /** The oldest received snapshot is durable and verified. */
-  | { readonly type: 'verify' }
+  /** The `nth` oldest opening, verification or restore of a snapshot ends. */
+  | { readonly type: 'verify'; readonly nth: number }
   /** The member crashes and restarts. Only the first `steps` steps of its pending writes survive. */
   | { readonly type: 'crash'; readonly steps: number }
   | { readonly type: 'propose' }
@@ -72,11 +74,11 @@ export function actionsOf(bounds: Bounds, member: Member): Action[] {
 const numbered = (type: 'read' | 'change' | 'tick', bounds: Bounds): Action[] =>
   upTo(limitOf(bounds, type)).map((position) => ({ type, number: position - 1 }))
 
-function storageActions({ driven, unverified }: Member): Action[] {
+function storageActions({ driven }: Member): Action[] {
   const { disk, running: core } = driven
   const actions: Action[] = [{ type: 'loseLog' }]
   if (disk.pending.length > 0) actions.push({ type: 'persist' })
-  if (unverified.length > 0) actions.push({ type: 'verify' })
+  for (const nth of upTo(driven.slowWork?.length ?? 0)) actions.push({ type: 'verify', nth })
   for (let steps = 0; steps <= disk.pendingSteps; steps++) actions.push({ type: 'crash', steps })
   for (let index = (core.snapshotMeta?.index ?? 0) + 1; index <= core.commitIndex; index++) actions.push({ type: 'snapshot', index })
   return actions

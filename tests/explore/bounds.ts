@@ -8,6 +8,14 @@ import type { Action } from './actions.js'
  */
 export const LONG_PAUSE_MS = 10_000_000
 
+/** The time that passes in a `wait`. */
+export const WAIT_MS = 2000
+
+/** A membership change, or a configuration that is proposed as an entry, which users of `RaftCore` can do. */
+export type Change =
+  | { readonly remove: readonly number[]; readonly add: readonly number[] }
+  | { readonly voters: readonly number[]; readonly outgoing: readonly number[] }
+
 /** An action before the search begins. The messages to the members in `reaches` are then delivered in order, and the others are lost. */
 export interface Preparation {
   readonly member: number
@@ -35,13 +43,13 @@ export interface Bounds {
   readonly snapshots: number
   readonly lostLogs: number
   /** The membership changes that a leader may be asked for, in this order. */
-  readonly changes: readonly { readonly remove: readonly number[]; readonly add: readonly number[] }[]
+  readonly changes: readonly Change[]
   /** The time that may pass on a leader, in this order. Its timers fire after each period. */
   readonly ticksMs: readonly number[]
   /** Whether time passes only on the leader of term 1. */
   readonly ticksOnlyFirstLeader: boolean
 
-  /** Whether a write or a received snapshot becomes durable at any later step, rather than at once. */
+  /** Whether a write, or the opening, verification or restore of a snapshot, ends at any later step, rather than at once. */
   readonly hasSlowDisks: boolean
   /** Whether a message is lost once its receiver has stored a higher term. That shrinks searches of many terms. */
   readonly losesOldTerms: boolean

@@ -16,6 +16,8 @@ export type Property =
   | 'durable before visible'
   | 'active configuration'
   | 'an electable member'
+  | 'one restore at a time'
+  | 'progress'
   | 'no failed assertion'
 
 export class Violation extends Error {
@@ -74,7 +76,7 @@ export function checkLogMatching(members: readonly Summary[], changed: Summary):
 }
 
 /** Quorums are counted here, and not by the core's quorum.ts, which is under test. */
-const isQuorum = ({ voters, votersOutgoing }: Configuration, counts: (id: number) => boolean): boolean =>
+export const isQuorum = ({ voters, votersOutgoing }: Configuration, counts: (id: number) => boolean): boolean =>
   [voters, votersOutgoing].every((half) => half.length === 0 || half.filter(counts).length * 2 > half.length)
 
 /** The part of liveness that a single state can show: if all members can talk, some member's log is good enough to win an election. */

@@ -9,10 +9,12 @@ const counted = (count: number, one: string, several = `${one}s`): string[] => {
 const when = (condition: boolean, text: string): string[] => (condition ? [text] : [])
 
 function changesOf({ changes }: Bounds): string[] {
-  return changes.flatMap(({ remove, add }) => [
-    ...when(remove.length > 0, `removal of ${remove.join(' and ')}`),
-    ...when(add.length > 0, `addition of ${add.join(' and ')}`),
-  ])
+  return changes.flatMap((change) => {
+    if ('voters' in change)
+      return [`a proposed ${change.outgoing.length > 0 ? 'joint' : 'final'} configuration of ${change.voters.join(' and ')}`]
+    const { remove, add } = change
+    return [...when(remove.length > 0, `removal of ${remove.join(' and ')}`), ...when(add.length > 0, `addition of ${add.join(' and ')}`)]
+  })
 }
 
 function optionsOf({ options }: Bounds): string[] {
@@ -30,7 +32,7 @@ export function describeBounds(bounds: Bounds): string {
   return [
     ...counted(bounds.terms, 'term'),
     ...Object.entries(bounds.candidates).map(([term, ids]) => `only ${ids.join(' and ')} for term ${term}`),
-    ...when(bounds.voters !== 3, `${bounds.voters} voters`),
+    ...(bounds.voters === 3 ? [] : counted(bounds.voters, 'voter')),
     ...bounds.witnesses.map((id) => `${id} is a witness`),
     ...counted(bounds.proposals, 'proposal'),
     ...counted(bounds.reads, 'read'),

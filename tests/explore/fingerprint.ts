@@ -62,12 +62,12 @@ function objectWriter(fields: Readonly<Record<string, Field>>, path: string, bou
 export function fingerprinter(bounds: Bounds): (member: Member) => string {
   const writeCore = writerOf(CORE, 'core', bounds)
   return (member) => {
-    const { id, core, disk, partial, fence } = member.driven
+    const { id, core, disk, partial, slowWork, fence } = member.driven
     const sequence = core === null ? 0 : (member.state as unknown as { $persistedSequence: number }).$persistedSequence
     const pending = disk.pending.map((write) => ({ ...write, sequence: write.sequence - sequence }))
     // The number of starts decides the numbers of later ReadIndex requests.
     const starts = bounds.reads + bounds.lostLogs > 0 ? member.starts : 0
-    const driver = [id, starts, disk.hardState, disk.snapshot, disk.log, disk.voteFloor, pending, partial, member.unverified, fence]
+    const driver = [id, starts, disk.hardState, disk.snapshot, disk.log, disk.voteFloor, pending, partial, slowWork, fence]
     const text = writeCore(core, { nowMs: member.nowMs, sequence }) + textOf(driver)
     return createHash('sha1').update(text).digest('binary')
   }

@@ -49,7 +49,7 @@ export interface Transition {
   readonly isIdle: boolean
 }
 
-/** A duplicated request adds to a queue each time it arrives, so queues need a bound too. */
+/** A duplicated request adds to a queue each time it arrives, so the queue needs a bound too. */
 const MAX_QUEUED = 2
 /** A leadership transfer that fails skips this many round numbers. */
 const SKIPPED_ROUNDS = 2 ** 32
@@ -60,6 +60,8 @@ export class MemberStates {
   readonly #fingerprintOf: (member: Member) => string
   readonly #states = new Map<string, MemberState>()
   readonly #moves = new Map<string, Move>()
+  /** A member that is in each state, as long as no action has taken it elsewhere. It saves a replay. */
+  readonly #ready = new Map<MemberState, Member>()
   #count = 0
 
   /** Without `merges`, each sequence of actions has a state of its own, and the fingerprint decides nothing. */
@@ -102,11 +104,13 @@ export class MemberStates {
   }
 
   #run(state: MemberState, action: Action): Transition {
-    const member = this.#replay(state)
+    const member = this.#ready.get(state) ?? this.#replay(state)
+    this.#ready.delete(state)
     const before = state.summary
     try {
       const { messages, reads } = member.take(action)
       const next = this.#stateOf(member, { state, action })
+      this.#ready.set(next, member)
       const after = next.summary
       if (next !== state) checkStep(before, after)
       const commits = after.commitIndex > before.commitIndex
@@ -150,9 +154,10 @@ export class MemberStates {
     if (member.driven.core === null) return false
     const { terms, reads, ticksMs, lostLogs, preparation } = this.#bounds
     const { term, reads: pending } = member.state
-    const maxRounds = reads + ticksMs.length + lostLogs + preparation.filter(({ action }) => action.type === 'read').length
+    const prepared = preparation.filter(({ action }) => action.type === 'read' || action.type === 'wait')
+    const maxRounds = reads + ticksMs.length + lostLogs + prepared.length
     if (term > terms || pending.currentRound % SKIPPED_ROUNDS > maxRounds) return true
-    return pending.pending > MAX_QUEUED || member.unverified.length > MAX_QUEUED
+    return pending.pending > MAX_QUEUED
   }
 }
 

@@ -1,15 +1,16 @@
 /** One member of the searched cluster: the production core, the fake disk of the golden scripts, and a clock of its own. */
-import { asIndex, asMemberId, asTerm, EntryType, type SnapshotMeta } from '../../packages/raft/src/base/types.js'
+import { encodeConfiguration } from '../../packages/raft/src/base/configuration-codec.js'
+import { asIndex, asMemberId, asTerm, EntryType } from '../../packages/raft/src/base/types.js'
 import type { Effects } from '../../packages/raft/src/core/effects.js'
 import type { Message } from '../../packages/raft/src/core/messages.js'
 import type { CoreState } from '../../packages/raft/src/core/state.js'
 import { DrivenCore } from '../../packages/raft/src/testing/core/driven-core.test-support.js'
-import { SNAPSHOT_BYTES } from '../../packages/raft/src/testing/core/golden-cluster.test-support.js'
+import { proposedConfiguration, SNAPSHOT_BYTES } from '../../packages/raft/src/testing/core/golden-cluster.test-support.js'
 import { changesOf } from '../../packages/raft/src/testing/core/golden-script.test-support.js'
 import { configurationOf } from '../../packages/raft/src/testing/core/test-cluster.test-support.js'
 import type { Action } from './actions.js'
-import { type Bounds, LONG_PAUSE_MS, upTo } from './bounds.js'
-import { checkDurableBeforeSent } from './checks.js'
+import { type Bounds, type Change, LONG_PAUSE_MS, upTo, WAIT_MS } from './bounds.js'
+import { checkDurableBeforeSent, Violation } from './checks.js'
 
 /** Every proposal has this command. Entries still differ by index and term. */
 export const COMMAND = 'x'
@@ -25,8 +26,6 @@ export class Member {
   readonly driven: DrivenCore
   nowMs = 0
   starts = 0
-  /** The received snapshots that are not yet durable. */
-  unverified: SnapshotMeta[] = []
   readonly #bounds: Bounds
   #output: Output = { messages: [], reads: [] }
 
@@ -38,6 +37,7 @@ export class Member {
       observe: (effects) => this.#observe(effects),
       respond: (effects) => this.#respond(effects),
     })
+    if (bounds.hasSlowDisks) this.driven.slowWork = []
     this.#start()
   }
 
@@ -49,7 +49,6 @@ export class Member {
   #start(): void {
     // The first draw numbers the ReadIndex requests, so it must differ at each start. Later draws only place timeouts.
     const draws = [this.starts++ / 16]
-    this.unverified = []
     this.driven.start({ ...this.#bounds.options, random: { next: () => draws.pop() ?? 0 } })
   }
 
@@ -69,6 +68,8 @@ export class Member {
         return this.#tick(LONG_PAUSE_MS)
       case 'tick':
         return this.#tick(this.#bounds.ticksMs[action.number] ?? 0)
+      case 'wait':
+        return this.#tick(WAIT_MS)
       case 'pause':
         this.nowMs += LONG_PAUSE_MS
         return
@@ -76,8 +77,7 @@ export class Member {
         driven.completeWrite()
         return
       case 'verify':
-        for (const meta of this.unverified.splice(0, 1)) driven.step({ type: 'snapshotReceived', meta })
-        return
+        return driven.finishSlowWork(action.nth)
       case 'crash':
         driven.crash(action.steps)
         return this.#start()
@@ -87,19 +87,22 @@ export class Member {
         return driven.step({ type: 'read', ref: action.number })
       case 'transfer':
         return driven.step({ type: 'transfer', ref: 1, target: asMemberId(action.target) })
-      case 'change': {
-        const { remove = [], add = [] } = this.#bounds.changes[action.number] ?? {}
-        return driven.step({ type: 'change', ref: 1, changes: changesOf(remove, add), force: true })
-      }
+      case 'change':
+        return this.#change(this.#bounds.changes[action.number] as Change)
       case 'snapshot':
         return this.#takeSnapshot(action.index)
       case 'loseLog':
-        this.unverified = []
         return driven.loseLog(this.starts)
       case 'rejoin':
         driven.resetLog()
         return this.#start()
     }
+  }
+
+  #change(change: Change): void {
+    if ('add' in change) return this.driven.step({ type: 'change', ref: 1, changes: changesOf(change.remove, change.add), force: true })
+    const payload = encodeConfiguration(proposedConfiguration(change.voters, change.outgoing, []))
+    this.driven.step({ type: 'propose', proposals: [{ ref: 1, type: EntryType.configuration, payload }] })
   }
 
   #receive(message: Message): void {
@@ -123,27 +126,17 @@ export class Member {
     this.driven.step({ type: 'snapshotTaken', meta, firstIndexToKeep: asIndex(index + 1) })
   }
 
-  #observe({ messages, reads }: Effects): void {
+  #observe({ messages, reads, restore }: Effects): void {
+    if (restore !== null && this.driven.isWaitingFor('applied'))
+      throw new Violation('one restore at a time', `member ${this.driven.id} installs snapshot ${restore.index} while it restores another`)
     for (const message of messages) checkDurableBeforeSent(this.driven, message)
     this.#output.messages.push(...messages)
     for (const read of reads) if ('index' in read) this.#output.reads.push(read)
   }
 
-  /** Does what the golden scripts' driver does, in the same order. No entry leaves the core's cache, so there are no loads. */
-  #respond({ snapshotReads, snapshotChunks }: Effects): void {
-    const { driven } = this
-    const { hasSlowDisks } = this.#bounds
-    for (const read of snapshotReads) driven.step(driven.readSnapshot(read))
-    for (const chunk of snapshotChunks) {
-      const response = driven.storeChunk(chunk)
-      if (response.type === 'snapshotReceived' && hasSlowDisks) this.unverified.push(response.meta)
-      else driven.step(response)
-    }
-    const { commitIndex } = driven.running
-    if (driven.applied < commitIndex) {
-      driven.applied = commitIndex
-      driven.step({ type: 'applied', index: commitIndex })
-    }
-    if (!hasSlowDisks) driven.flush()
+  /** No entry leaves the core's cache, so there are no loads. */
+  #respond(effects: Effects): void {
+    this.driven.respondAtOnce(effects)
+    if (!this.#bounds.hasSlowDisks) this.driven.flush()
   }
 }

@@ -21,6 +21,8 @@ interface Start {
 const at = (member: number, action: Action, reaches: readonly number[]): Preparation => ({ member, action, reaches })
 const TIMEOUT: Action = { type: 'timeout' }
 const PROPOSE: Action = { type: 'propose' }
+const WAIT: Action = { type: 'wait' }
+const VERIFY: Action = { type: 'verify', nth: 1 }
 const ELECTED = at(1, TIMEOUT, [1, 2, 3])
 
 const NEW: Start = { text: 'A new cluster', preparation: [] }
@@ -31,6 +33,18 @@ const LAGGING: Start = { text: '1 leads, and 3 lacks a committed entry', prepara
 const COMPACTED: Start = {
   text: '1 leads, and has compacted an entry that 3 lacks',
   preparation: [...LAGGING.preparation, at(1, { type: 'snapshot', index: 2 }, [1])],
+}
+const VERIFYING: Start = {
+  text: '3 is verifying a snapshot from 1, and 2 still has the log',
+  preparation: [...COMPACTED.preparation, at(1, WAIT, [1, 3]), at(1, VERIFY, [1, 3])],
+}
+const RESTORING: Start = {
+  text: '3 is restoring a snapshot from 1, and lacks a later entry',
+  preparation: [...VERIFYING.preparation, at(3, VERIFY, [1, 3]), at(1, PROPOSE, [1, 2]), at(1, WAIT, [1, 2]), at(1, WAIT, [1, 2])],
+}
+const GROWN: Start = {
+  text: '1 leads, and has made 2 its second voter',
+  preparation: [at(1, TIMEOUT, [1]), at(1, { type: 'change', number: 0 }, [1, 2]), at(1, WAIT, [1, 2])],
 }
 const DEPOSED: Start = {
   text: '2 has deposed 1, which has an uncommitted configuration and command',
@@ -82,8 +96,10 @@ export const SCENARIOS: readonly Scenario[] = [
 
   small('compaction', LAGGING, { terms: 1, proposals: 1, snapshots: 2 }, ['C11']),
   small('late-snapshot', LED, { terms: 1, proposals: 2, snapshots: 1 }, ['C10']),
-  small('snapshot-crash', COMPACTED, { terms: 1, proposals: 1, ...CRASH, options: TWO_CHUNKS }, ['F2b']),
+  small('snapshot-crash', COMPACTED, { terms: 1, proposals: 1, ...CRASH, options: TWO_CHUNKS }, ['F2b', 'TR5', 'TR11']),
   small('snapshot-conflict', DEPOSED, { snapshots: 1, ...removing(3), ...HEARTBEAT }, ['C9']),
+  small('snapshot-overtaken', VERIFYING, { candidates: { 2: [2] }, hasSlowDisks: true }, ['TR2']),
+  small('second-snapshot', RESTORING, { terms: 1, snapshots: 1, hasSlowDisks: true, ...HEARTBEAT }, ['TR3', 'TR8']),
 
   small('read-index', LED, { proposals: 1, reads: 1 }, ['E1', 'E2b']),
   small('delays', LED, { terms: 1, proposals: 1, reads: 2, ticksMs: [5], options: { ...PLAIN, commitNotifyMs: 5 } }, ['E4']),
@@ -91,6 +107,19 @@ export const SCENARIOS: readonly Scenario[] = [
   small('joint-consensus', LED, removing(2, 3), ['D13', 'D4']),
   small('leader-removal', LED, removing(1), ['D11']),
   small('learner', PAIR, { voters: 2, spares: 1, changes: [{ remove: [], add: [3] }], ...HEARTBEAT }, ['D10']),
+  small(
+    'two-changes',
+    LED,
+    {
+      changes: [
+        { voters: [1], outgoing: [1, 2, 3] },
+        { voters: [1], outgoing: [] },
+      ],
+      candidates: { 2: [2] },
+    },
+    ['D2'],
+  ),
+  small('growth-crash', GROWN, { voters: 1, spares: 1, changes: [{ voters: [1, 2], outgoing: [1] }], ...CRASH }, ['D3']),
   small('transfer', LEASED, { transfers: 1, reads: 1, options: LEASES }, ['E9']),
   small('failed-transfer', TRANSFERRING, { reads: 1, ticksMs: [100, 150], ticksOnlyFirstLeader: true, options: LEASES }, ['E9b']),
   small('witness', LED, { witnesses: [3], proposals: 2 }, ['D10c']),

@@ -2,7 +2,7 @@
 import type { Message } from '../../packages/raft/src/core/messages.js'
 import { runScript } from '../../packages/raft/src/testing/core/golden-script.test-support.js'
 import type { Action } from './actions.js'
-import { type Bounds, hasSnapshots, idsOf, LONG_PAUSE_MS, upTo } from './bounds.js'
+import { type Bounds, type Change, hasSnapshots, idsOf, LONG_PAUSE_MS, upTo, WAIT_MS } from './bounds.js'
 import type { Violation } from './checks.js'
 import { COMMAND } from './member.js'
 import type { Delivery } from './member-states.js'
@@ -17,6 +17,7 @@ export function scriptOf(bounds: Bounds, replayed: readonly Replayed[], violatio
   const searched = replayed.flatMap(({ move, earlier }) =>
     move.action.type === 'receive' ? [receiveCommand(move as Delivery, earlier)] : commandsOf(bounds, move.member, move.action),
   )
+  if (violation.property === 'progress') searched.push('drop', 'status')
   const lines = (commands: readonly string[]): string => commands.map((command) => `> ${command}\n`).join('')
   return runScript(`# Violates ${violation.message}.\n\n${lines([...foundingCommands(bounds), ...prepared])}\n${lines(searched)}`)
 }
@@ -35,6 +36,11 @@ function foundingCommands(bounds: Bounds): string[] {
   return hasSnapshots(bounds) ? [...commands, ...ids.map((id) => `hold-snapshots ${id}`)] : commands
 }
 
+function changeCommand(id: number, change: Change): string {
+  const options = Object.entries(change).map(([name, ids]) => `${name}=${ids.join(',')}`)
+  return `${'add' in change ? 'change' : 'configure'} ${id} ${options.join(' ')}`
+}
+
 function receiveCommand(delivery: Delivery, earlier: readonly Delivery[]): string {
   const filterOf = ({ from, to, type }: Message): string => `from=${from} to=${to} type=${type}`
   const filter = filterOf(delivery.action.message)
@@ -48,8 +54,12 @@ function commandsOf(bounds: Bounds, id: number, action: Action): string[] {
       return [`clock ${id} ${LONG_PAUSE_MS}`, `tick 0 ${id}`]
     case 'tick':
       return [`clock ${id} ${bounds.ticksMs[action.number]}`, `tick 0 ${id}`]
+    case 'wait':
+      return [`clock ${id} ${WAIT_MS}`, `tick 0 ${id}`]
     case 'pause':
       return [`clock ${id} ${LONG_PAUSE_MS}`]
+    case 'verify':
+      return [`verify ${id} nth=${action.nth}`]
     case 'crash':
       return [`crash ${id} steps=${action.steps}`, `restart ${id}`]
     case 'propose':
@@ -57,7 +67,7 @@ function commandsOf(bounds: Bounds, id: number, action: Action): string[] {
     case 'transfer':
       return [`transfer ${id} ${action.target}`]
     case 'change':
-      return [`change ${id} remove=${bounds.changes[action.number]?.remove.join(',')} add=${bounds.changes[action.number]?.add.join(',')}`]
+      return [changeCommand(id, bounds.changes[action.number] as Change)]
     case 'snapshot':
       return [`compact ${id} ${action.index} checksum=${action.index}`]
     case 'loseLog':

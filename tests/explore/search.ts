@@ -3,6 +3,7 @@ import type { Bounds } from './bounds.js'
 import { type Property, Violation } from './checks.js'
 import { Cluster } from './cluster.js'
 import type { Move, Transition } from './member-states.js'
+import { Progress } from './progress.js'
 import { traceOf } from './trace.js'
 import { type Found, Visited } from './visited.js'
 
@@ -14,13 +15,14 @@ export type Result =
 export function search(bounds: Bounds, maxStates: number): Result {
   const cluster = new Cluster(bounds, true)
   const visited = new Visited()
+  const progress = new Progress(bounds, cluster.states)
   let state: Found | null = null
   let move: Move | null = null
   try {
     visited.add(cluster.start(), null, null)
     // The list grows during the loop.
     for (state of visited.states) {
-      if (visited.states.length > maxStates) return { outcome: 'unfinished', states: visited.states.length }
+      if (visited.states.length > maxStates) break
       if (state.isCovered) continue
       for (move of cluster.movesOf(state)) {
         const transition = cluster.transitionOf(state, move)
@@ -28,7 +30,10 @@ export function search(bounds: Bounds, maxStates: number): Result {
         visited.add(cluster.advance(state, move, transition), state, move)
       }
     }
-    return { outcome: 'holds', states: visited.states.length }
+    // Check progress last, so that a violation of safety gets a trace of its own.
+    move = null
+    for (state of visited.states) progress.check(state.members)
+    return { outcome: visited.states.length > maxStates ? 'unfinished' : 'holds', states: visited.states.length }
   } catch (error) {
     if (!(error instanceof Violation)) throw error
     const { violation, script } = traceOf(bounds, cluster, pathTo(state, move), error.property)

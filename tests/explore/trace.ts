@@ -3,6 +3,7 @@ import type { Bounds } from './bounds.js'
 import { type Property, Violation } from './checks.js'
 import { Cluster } from './cluster.js'
 import type { Delivery, Move } from './member-states.js'
+import { Progress } from './progress.js'
 import { scriptOf } from './script.js'
 
 /** A move of a replay, with all messages that had been sent before it, in order. */
@@ -58,6 +59,7 @@ function replay(
       sent.push(...cluster.transitionOf(state, move).sent)
       state = cluster.step(state, move)
     }
+    if (property === 'progress') new Progress(bounds, cluster.states).check(state.members)
     return null
   } catch (error) {
     if (!(error instanceof Violation)) throw error

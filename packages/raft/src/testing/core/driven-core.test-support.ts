@@ -26,6 +26,8 @@ export class DrivenCore {
   applied = 0
   /** The snapshot being received, and the number of bytes stored so far. */
   partial: { readonly meta: SnapshotMeta; bytes: number } | null = null
+  /** The results of opening, verifying and restoring snapshots, which wait for `finishSlowWork`. Null if such work ends at once. */
+  slowWork: Input[] | null = null
   /** Takes the place of the core from `loseLog` until `resetLog`. */
   fence: Fence | null = null
 
@@ -49,6 +51,7 @@ export class DrivenCore {
   /** Only the first `steps` steps of the pending writes survive. */
   crash(steps = 0): void {
     this.disk.crash(steps)
+    this.slowWork &&= []
     this.core = null
   }
 
@@ -90,9 +93,47 @@ export class DrivenCore {
     if (effects.persist !== null) this.disk.issue(effects.persist)
     if (effects.restore !== null) this.applied = Math.max(this.applied, effects.restore.index)
     this.hooks.respond?.(effects)
-    if (effects.restore !== null) this.step({ type: 'applied', index: asIndex(this.applied) })
-    for (const { type, peer } of effects.snapshotHandles ?? []) if (type === 'open') this.step(this.openSnapshot(peer))
+    if (effects.restore !== null) this.#report({ type: 'applied', index: asIndex(this.applied) })
+    for (const { type, peer } of effects.snapshotHandles ?? []) {
+      if (type === 'open') this.#report(this.openSnapshot(peer))
+      else this.slowWork &&= this.slowWork.filter((input) => !('peer' in input && input.peer === peer))
+    }
     return effects
+  }
+
+  #report(input: Input): void {
+    if (this.slowWork === null) this.step(input)
+    else this.slowWork.push(input)
+  }
+
+  isWaitingFor(type: Input['type']): boolean {
+    return this.slowWork?.some((input) => input.type === type) === true
+  }
+
+  /** Ends the `nth` oldest slow work. */
+  finishSlowWork(nth: number): void {
+    const [input] = this.slowWork?.splice(nth - 1, 1) ?? []
+    if (input === undefined) throw new Error(`member ${this.id} has no such slow work`)
+    this.step(input)
+  }
+
+  /** Reads and stores the chunks, and applies the committed entries. `say` gets a line for the golden scripts. */
+  respondAtOnce({ snapshotReads, snapshotChunks }: Effects, say?: (line: string) => void): void {
+    for (const read of snapshotReads) {
+      const response = this.readSnapshot(read)
+      if (response.type === 'snapshotReadFailed') say?.(`${this.id} can not read snapshot ${read.meta.index} any more`)
+      this.step(response)
+    }
+    // Like the replica, drop the chunks that arrive while a complete snapshot is being verified.
+    for (const chunk of this.isWaitingFor('snapshotReceived') ? [] : snapshotChunks) {
+      const response = this.storeChunk(chunk)
+      say?.(`${this.id} has ${this.partial?.bytes} of ${chunk.meta.sizeBytes} bytes of snapshot ${chunk.meta.index}`)
+      if (response.type === 'snapshotReceived') this.#report(response)
+      else this.step(response)
+    }
+    if (this.core === null || this.applied >= this.core.commitIndex || this.isWaitingFor('applied')) return
+    this.applied = this.core.commitIndex
+    this.step({ type: 'applied', index: this.core.commitIndex })
   }
 
   /** Opens the latest snapshot without pinning it, so that reads can fail. */

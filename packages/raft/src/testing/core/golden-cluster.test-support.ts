@@ -15,8 +15,6 @@ interface GoldenMember extends DrivenCore {
   diskHeld: boolean
   /** How far this member's clock is ahead of the cluster's. */
   aheadMs: number
-  /** The received snapshots that wait for `verify`. Null if they do not wait. */
-  unverified: SnapshotMeta[] | null
 }
 
 export interface Filter {
@@ -32,6 +30,11 @@ const matches = (filter: Filter, message: Message): boolean =>
 
 /** The size of every snapshot. With a `snapshotChunkBytes` of 10 it is sent in three consecutive chunks. */
 export const SNAPSHOT_BYTES = 25
+
+export function proposedConfiguration(voters: readonly number[], outgoing: readonly number[], learners: readonly number[]): Configuration {
+  const all = [...new Set([...voters, ...outgoing])].filter((one) => !learners.includes(one))
+  return { ...configurationOf(all, learners), voters: voters.map(asMemberId), votersOutgoing: outgoing.map(asMemberId) }
+}
 
 /** Cores, disks and one network queue under the control of a script. Prints a line for every event. */
 export class GoldenCluster {
@@ -71,7 +74,7 @@ export class GoldenCluster {
       observe: (effects) => this.#observe(id, effects),
       respond: (effects) => this.#respond(member, effects),
     })
-    const member: GoldenMember = Object.assign(driven, { diskHeld: false, aheadMs: 0, unverified: null })
+    const member: GoldenMember = Object.assign(driven, { diskHeld: false, aheadMs: 0 })
     this.#members.set(id, member)
     this.#start(member)
   }
@@ -113,22 +116,7 @@ export class GoldenCluster {
       this.say(`${id} loads ${load.from}..${load.to} for ${load.peer} from its disk`)
       member.step({ type: 'loaded', peer: load.peer, from: load.from, entries })
     }
-    for (const read of effects.snapshotReads) {
-      const response = member.readSnapshot(read)
-      if (response.type === 'snapshotReadFailed') this.say(`${id} can not read snapshot ${read.meta.index} any more`)
-      member.step(response)
-    }
-    for (const chunk of effects.snapshotChunks) {
-      const response = member.storeChunk(chunk)
-      this.say(`${id} has ${member.partial?.bytes} of ${chunk.meta.sizeBytes} bytes of snapshot ${chunk.meta.index}`)
-      if (response.type === 'snapshotReceived' && member.unverified !== null) member.unverified.push(response.meta)
-      else member.step(response)
-    }
-    const { core } = member
-    if (core !== null && member.applied < core.commitIndex) {
-      member.applied = core.commitIndex
-      member.step({ type: 'applied', index: core.commitIndex })
-    }
+    member.respondAtOnce(effects, (line) => this.say(line))
     if (this.#hasInstantDisks) member.flush()
   }
 
@@ -181,13 +169,7 @@ export class GoldenCluster {
   }
 
   proposeConfiguration(id: number, voters: readonly number[], outgoing: readonly number[], learners: readonly number[]): void {
-    const all = [...new Set([...voters, ...outgoing])].filter((one) => !learners.includes(one))
-    const configuration: Configuration = {
-      ...configurationOf(all, learners),
-      voters: voters.map(asMemberId),
-      votersOutgoing: outgoing.map(asMemberId),
-      learners: learners.map(asMemberId),
-    }
+    const configuration = proposedConfiguration(voters, outgoing, learners)
     const proposal = { ref: ++this.#refs, type: EntryType.configuration, payload: encodeConfiguration(configuration) }
     this.#member(id).step({ type: 'propose', proposals: [proposal] })
   }
@@ -283,15 +265,11 @@ export class GoldenCluster {
   }
 
   holdSnapshots(id: number): void {
-    this.#member(id).unverified = []
+    this.#member(id).slowWork = []
   }
 
-  /** Reports the oldest received snapshot as durable and verified. */
-  verify(id: number): void {
-    const member = this.#member(id)
-    const meta = member.unverified?.shift()
-    if (meta === undefined) throw new Error(`member ${id} has received no snapshot`)
-    member.step({ type: 'snapshotReceived', meta })
+  verify(id: number, nth: number): void {
+    this.#member(id).finishSlowWork(nth)
   }
 
   /**
@@ -349,7 +327,6 @@ export class GoldenCluster {
 
   restart(id: number): void {
     const member = this.#member(id)
-    member.unverified &&= []
     this.#start(member)
     const { term, votedFor } = member.disk.hardState
     this.say(`${id} starts in term ${term}, vote ${votedFor ?? '-'}, log ${this.core(id).firstIndex}..${this.core(id).lastIndex}`)

@@ -27,7 +27,7 @@ import { configurationOf } from './test-cluster.test-support.js'
  *   > run 600 [lose=...]                                           time passes for all in small steps; only decisions are shown
  *   > hold-disk 1 · persist 1 · release-disk 1                     writes wait; the oldest completes; they complete by themselves again
  *   > instant-disks                                                from now on, every write completes at once
- *   > hold-snapshots 1 · verify 1                                  received snapshots wait; the oldest is durable and verified
+ *   > hold-snapshots 1 · verify 1 [nth=2]                          opening, verifying and restoring wait; the nth oldest ends
  *   > crash 1 [steps=2] · restart 1                                `steps` of the pending writes survive
  *   > lose-log 1 · rejoin 1                                        the member runs repair/fence.ts; it starts with an empty log
  *   > compact 1 5 [keep=2] [checksum=7]                            a snapshot of everything up to 5, two entries before it are kept
@@ -117,7 +117,7 @@ const actions: Readonly<Record<string, Action>> = {
   persist: (cluster, id) => cluster.persist(id),
   'instant-disks': (cluster) => cluster.makeDisksInstant(),
   'hold-snapshots': (cluster, id) => cluster.holdSnapshots(id),
-  verify: (cluster, id) => cluster.verify(id),
+  verify: (cluster, id, { options }) => cluster.verify(id, Number(options.get('nth') ?? 1)),
   'lose-log': (cluster, id) => cluster.loseLog(id),
   rejoin: (cluster, id) => cluster.rejoin(id),
   crash: (cluster, id, { options }) => cluster.crash(id, Number(options.get('steps') ?? 0)),
