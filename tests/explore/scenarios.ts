@@ -99,7 +99,7 @@ export const SCENARIOS: readonly Scenario[] = [
   small('snapshot-crash', COMPACTED, { terms: 1, proposals: 1, ...CRASH, options: TWO_CHUNKS }, ['F2b', 'TR5', 'TR11']),
   small('snapshot-conflict', DEPOSED, { snapshots: 1, ...removing(3), ...HEARTBEAT }, ['C9']),
   small('snapshot-overtaken', VERIFYING, { candidates: { 2: [2] }, hasSlowDisks: true }, ['TR2']),
-  small('second-snapshot', RESTORING, { terms: 1, snapshots: 1, hasSlowDisks: true, ...HEARTBEAT }, ['TR3', 'TR8']),
+  small('second-snapshot', RESTORING, { terms: 1, snapshots: 1, hasSlowDisks: true, ...HEARTBEAT }, ['C17', 'TR8']),
 
   small('read-index', LED, { proposals: 1, reads: 1 }, ['E1', 'E2b']),
   small('delays', LED, { terms: 1, proposals: 1, reads: 2, ticksMs: [5], options: { ...PLAIN, commitNotifyMs: 5 } }, ['E4']),

@@ -235,6 +235,13 @@ export const snapshots = [
     tests: ['packages/raft/src/replica/driver.test.ts'],
   },
   {
+    key: 'C17',
+    title: 'a snapshot is accepted while the last one is still being restored',
+    patches: [['raft/core/snapshot-receiving', 'else if (!isRestoring(state))', 'else']],
+    swarm: ['transfers'],
+    tests: ['packages/sim/src/transfers'],
+  },
+  {
     key: 'C18',
     title: 'after an installation the entry at the snapshot’s index is applied again',
     patches: [

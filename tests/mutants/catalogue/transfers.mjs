@@ -16,10 +16,9 @@ export const transfers = [
   },
   {
     key: 'TR3',
-    title: 'a snapshot is accepted while the last one is still being restored',
-    patches: [['raft/core/snapshot-receiving', 'else if (!isRestoring(state))', 'else']],
-    swarm: ['transfers'],
-    tests: ['packages/sim/src/transfers'],
+    title: 'a leader that steps down keeps its states open',
+    patches: [['raft/core/leader', "endSnapshot(state, progress, 'this member no longer leads');", ';']],
+    tests: ['packages/raft/src/core/snapshot-sending.test.ts'],
   },
   {
     key: 'TR4',
@@ -75,11 +74,5 @@ export const transfers = [
     title: 'the response to a probe is ignored as a duplicate',
     patches: [['raft/core/snapshot-chunks', ' && !hasTimedOut)', ')']],
     swarm: ['transfers'],
-  },
-  {
-    key: 'TR12',
-    title: 'a leader that steps down keeps its states open',
-    patches: [['raft/core/leader', "endSnapshot(state, progress, 'this member no longer leads');", ';']],
-    tests: ['packages/raft/src/core/snapshot-sending.test.ts'],
   },
 ]
