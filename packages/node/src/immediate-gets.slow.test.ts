@@ -107,7 +107,7 @@ it('serves a page of gets in one event-loop iteration although another call is p
   const listPage = async (): Promise<void> => {
     for (let gets = 0; gets < 60; gets++) await store.get('n/k')
   }
-  const isPageAtOnce = async (): Promise<boolean> => {
+  const isPageAtOnce = async (): Promise<unknown> => {
     // Each reading of the clock takes a microsecond, however busy the machine is.
     let nowMs = performance.now()
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 0.001))

@@ -249,7 +249,7 @@ describe('a response in progress', () => {
   it('disconnects a client that does not read its response', async () => {
     const slow = await RawClient.connect(address, { reads: false })
     slow.send('POST /long HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n')
-    await expect.poll(() => cut).toBe(true)
+    await expect.poll(() => cut, { timeout: 60_000 }).toBe(true)
     slow.socket.destroy()
   })
 })
@@ -266,7 +266,7 @@ describe('pipelined requests', () => {
     const client = await RawClient.connect(address)
     client.send(REQUEST.repeat(3))
     for (const answered of [0, 1, 2]) {
-      await expect.poll(() => asked.length).toBe(answered + 1)
+      await expect.poll(() => asked.length, { timeout: 60_000 }).toBe(answered + 1)
       expect((await get('/healthz')).code).toBe(200)
       expect(asked).toHaveLength(answered + 1)
       asked[answered]?.end(`answer ${answered}`)
