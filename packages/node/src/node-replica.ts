@@ -75,8 +75,8 @@ export const Replica = {
   },
 
   /**
-   * Starts a member with your state machine. Resolves when it runs; `waitFor('caught-up')` resolves when it is ready to serve. If
-   * the cluster expels it, `closed` resolves with REMOVED or DISK_REPLACED.
+   * Starts a member with your state machine. Resolves when it runs, or with `join` has joined; `waitFor('caught-up')` resolves when it is
+   * ready to serve. If the cluster expels it, `closed` resolves with REMOVED or DISK_REPLACED.
    * @example
    * const replica = await Replica.open({ id: 'a', dataDir, members, stateMachine, exactlyOnce: true })
    * const { result } = await replica.propose(command)

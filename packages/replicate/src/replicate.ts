@@ -111,9 +111,9 @@ const DEFAULT_TIMEOUT_MS = 30_000
 const MAX_LOG_BYTES = 8 * 1024 * 1024
 
 /**
- * Keeps a JavaScript value durable and identical on several processes. Resolves as soon as this member runs; commands and reads wait for a
- * majority. A corrupt log or snapshot is repaired first, which may wait for the peers. Without `id` and `members`, this is a single
- * node that opens no port, and can later grow into a cluster.
+ * Keeps a JavaScript value durable and identical on several processes. Resolves as soon as this member runs, or with `join` has joined;
+ * commands and reads wait for a majority. A corrupt log or snapshot is repaired first, which may wait for the peers. Without `id` and
+ * `members`, this is a single node that opens no port, and can later grow into a cluster.
  * @example
  * const counter = await replicate({ dataDir, id, members, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
  * await counter.commands.add(2)

@@ -19,11 +19,15 @@ export interface OperatingOptions {
    * missing volume is not taken for a lost disk. Default false.
    */
   readonly requireVolume?: boolean
-  /** If true, a member with an empty directory waits until a running cluster lists it, and never bootstraps a new one. Default false. */
+  /**
+   * If true, a member with an empty directory waits until a running cluster lists it, and never bootstraps a new one. It then waits for the
+   * data and its vote, but warns and opens anyway if it finds no leader, or gets no further within `openTimeoutMs` (at most 30 s). Default
+   * false.
+   */
   readonly join?: boolean
   /** How long a member with an empty directory waits for a cluster to join, in ms. May be Infinity. Default 30,000. */
   readonly openTimeoutMs?: number
-  /** Aborting it makes the open call fail with ABORTED. It has no effect once the member is open. */
+  /** Aborting it makes the open call fail with ABORTED. A member that only waits for its data opens instead. It has no later effect. */
   readonly signal?: AbortSignal
   /** Receives the member's log. A pino or Fastify logger works. Default: errors and repairs become process warnings. */
   readonly logger?: Logger
