@@ -5,7 +5,8 @@ import type { MemberId } from '../base/types.js'
 
 /**
  * The option of a driver that executes `snapshotHandles` and reports each restore as `applied`. Drivers written for releases up to 0.9.0
- * need do neither: the core then reads its latest snapshot without opening it. It is a symbol so that it stays out of the public API.
+ * need do neither: the core then reads its latest snapshot without opening it, and emits no `snapshotTransfer` event. It is a symbol so
+ * that it stays out of the public API.
  */
 export const OPENS_SNAPSHOTS: unique symbol = Symbol('opens snapshots')
 

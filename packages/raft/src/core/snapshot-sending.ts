@@ -157,7 +157,8 @@ export function transferStatus({ phase, restarts, reason }: SnapshotTransfer, { 
 
 export function reportTransfer(state: CoreState, progress: Progress, step: SnapshotTransferStep): void {
   const { id: peer, snapshot } = progress
-  if (snapshot !== null) state.effects.event({ type: 'snapshotTransfer', peer, step, status: transferStatus(snapshot, progress) })
+  if (snapshot === null || state.options[OPENS_SNAPSHOTS] !== true) return
+  state.effects.event({ type: 'snapshotTransfer', peer, step, status: transferStatus(snapshot, progress) })
 }
 
 export function reportRestart(state: CoreState, progress: Progress, reason: string): void {

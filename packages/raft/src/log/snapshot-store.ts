@@ -36,6 +36,8 @@ interface InstalledSnapshot {
   path: string
   readers: number
   isLost?: boolean
+  /** Whether `readFile` used the file since the last install. A driver without `share` is then probably sending it, so it is kept. */
+  inTransfer?: boolean
   /** This process has started a transfer of the file. */
   begun: boolean
   /** The checksum verification that covers the latest transfer. */
@@ -213,13 +215,14 @@ export class FileSnapshotStore implements SnapshotStore {
     const older = this.#installed.filter((snapshot) => snapshot.path !== path)
     this.#installed = [...older, { meta, path, readers: 0, begun: false, verified: Promise.resolve() }]
     await this.#removeUnread()
+    for (const snapshot of older) snapshot.inTransfer = false
     await this.#removeSuperseded(meta.index)
     return meta
   }
 
   /** Deletes the older snapshots that have no readers. */
   async #removeUnread(): Promise<void> {
-    const unread = this.#installed.slice(0, -1).filter(({ readers }) => readers === 0)
+    const unread = this.#installed.slice(0, -1).filter(({ readers, inTransfer }) => readers === 0 && inTransfer !== true)
     this.#installed = this.#installed.filter((snapshot) => !unread.includes(snapshot))
     for (const { path } of unread) await this.#options.fileSystem.remove(path)
   }
@@ -282,6 +285,11 @@ export class FileSnapshotStore implements SnapshotStore {
 
   async readFile(meta: SnapshotMeta, offset: number, length: number): Promise<Uint8Array> {
     const snapshot = this.#find(meta)
+    snapshot.inTransfer = true
+    return this.#read(snapshot, offset, length)
+  }
+
+  async #read(snapshot: InstalledSnapshot, offset: number, length: number): Promise<Uint8Array> {
     snapshot.readers += 1
     try {
       const handle = await this.#openInstalled(snapshot)
@@ -307,7 +315,7 @@ export class FileSnapshotStore implements SnapshotStore {
     snapshot.readers += 1
     let isOpen = true
     const read = async (offset: number, length: number): Promise<Uint8Array> => {
-      const data = await this.readFile(meta, offset, length).catch((error: unknown) => {
+      const data = await this.#read(this.#find(meta), offset, length).catch((error: unknown) => {
         if (!(error instanceof BalsaError && error.code === 'CORRUPT')) throw error
       })
       if (data?.length === length) return data
