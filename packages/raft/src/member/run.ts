@@ -174,7 +174,7 @@ export class MemberRun implements RunContext {
     this.#consensus = { replica, storage, transport, peers, electionTimeoutMs }
     this.#reportLostWrites(this.#consensus)
     this.#watch(this.#consensus)
-    logTransfers(replica, logger)
+    logTransfers(replica, clock, logger)
     this.#watchRivals(this.#consensus)
     if (network !== null) grantReplacements({ replica, clock, electionTimeoutMs, network })
     dropAbandonedReplacements({ replica, clock, logger, electionTimeoutMs, hasMet: (id) => peers.known(id) !== null })

@@ -1,6 +1,8 @@
 /** Logs the leader's snapshot transfers, so that an operator can see why a member is still behind. */
 import { describeId } from '../base/member-names.js'
+import type { MemberId } from '../base/types.js'
 import type { SnapshotTransferStep } from '../core/effects.js'
+import type { Clock } from '../ports/clock.js'
 import type { Replica } from '../replica/replica.js'
 import { ON_TRANSFER } from '../replica/snapshot-sender.js'
 import type { MemberLogger } from './options.js'
@@ -14,8 +16,16 @@ const MESSAGES: Readonly<Record<SnapshotTransferStep, string>> = {
   abandoned: 'a snapshot transfer was abandoned',
 }
 
-export function logTransfers(replica: Replica, logger: MemberLogger): void {
+const MIN_PROGRESS_GAP_MS = 5000
+
+export function logTransfers(replica: Replica, clock: Clock, logger: MemberLogger): void {
+  const logged = new Map<MemberId, { readonly atMs: number; readonly reason: string | null }>()
   replica[ON_TRANSFER](({ peer, step, status: { sizeBytes, storedBytes, restarts, reason } }) => {
+    const last = logged.get(peer)
+    if (step === 'advanced' && clock.now() - (last?.atMs ?? 0) < MIN_PROGRESS_GAP_MS) return
+    // Log a repeated failure ever more rarely.
+    if (step === 'restarted' && reason === last?.reason && !Number.isInteger(Math.log2(restarts))) return
+    logged.set(peer, { atMs: clock.now(), reason })
     const fields = {
       peer: describeId(replica.status().configuration.members, peer),
       ...(sizeBytes > 0 && { bytes: sizeBytes }),

@@ -177,8 +177,9 @@ export class Driver<Result> {
       durableEnd: this.#durableEnd,
     })
     this.taker = new SnapshotTaker({ ...ports, core, policy, applyLoop: this.applyLoop, hooks })
-    const opening = { ...ports, core, applyLoop: this.applyLoop, wholeSnapshot: () => this.taker.wholeSnapshot() }
-    this.#sender = new SnapshotSender(() => openSnapshot(opening), clock, limits.snapshotBytesPerSecond, hooks)
+    const opening = { ...ports, core, applyLoop: this.applyLoop, isRunning: () => this.#running }
+    const open = () => openSnapshot({ ...opening, wholeSnapshot: () => this.taker.wholeSnapshot() })
+    this.#sender = new SnapshotSender(open, clock, limits.snapshotBytesPerSecond, hooks)
     this.#source = new StateSource(shared, this)
     this.receiver = new SnapshotReceiver(storage, hooks, state, options.core.snapshotWindowBytes)
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })

@@ -6,6 +6,7 @@ import type { Random } from '../ports/clock.js'
 import type { SharedState, StateTransfer } from '../ports/shared-state.js'
 import type { DurableState, StateMachine } from '../ports/state-machine.js'
 import type { ApplyLoop } from './apply-loop.js'
+import { stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
 
 const LARGEST_NUMBER = 2 ** 32
@@ -22,6 +23,7 @@ interface OpeningParts {
   readonly machine: StateMachine
   readonly applyLoop: Pick<ApplyLoop<unknown>, 'whenIdle'>
   readonly random: Random
+  isRunning(): boolean
   /** Resolves to the latest snapshot, after writing one if its file does not hold the whole state. */
   wholeSnapshot(): Promise<SnapshotMeta>
 }
@@ -32,15 +34,23 @@ export async function openSnapshot(parts: OpeningParts): Promise<OpenSnapshot> {
   if (durable?.transfer !== undefined && durable.needsWholeSnapshots !== true) return shareState(parts, durable, durable.transfer)
   const meta = await parts.wholeSnapshot()
   const { snapshots } = parts.storage
-  return { meta, bytes: snapshots.share?.(meta) ?? unpinnedFile(snapshots, meta) }
+  const file = snapshots.share?.(meta) ?? unpinnedFile(snapshots, meta)
+  const close = (): void => {
+    file.close()
+    // Replace a damaged file now, because a restart would need it even if the peer never asks again.
+    if (snapshots.isLatestLost === true) parts.wholeSnapshot().catch(() => undefined)
+  }
+  return { meta, bytes: { read: (offset, length) => file.read(offset, length), close } }
 }
 
 async function shareState(parts: OpeningParts, durable: DurableState, transfer: StateTransfer): Promise<OpenSnapshot> {
   // Flush first, because only commands advance the state's index. For example, the last command is entry 8, a new leader's no-op is entry
   // 9, and the service then takes a snapshot at 9. The state stays at 8 until it is flushed at 9.
   await new Promise((resolve, reject) => parts.applyLoop.whenIdle(({ index }) => void durable.flush(index).then(resolve, reject)))
+  if (!parts.isRunning()) throw stopped()
   const bytes = await transfer.share()
   try {
+    if (!parts.isRunning()) throw stopped()
     return { meta: await describe(parts, bytes), bytes }
   } catch (error) {
     bytes.close()

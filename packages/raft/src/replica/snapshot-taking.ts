@@ -106,10 +106,15 @@ export class SnapshotTaker<Result> {
     this.#hooks = options.hooks
     this.#space = options.space
     const measure = (): Promise<number> => this.#measureState()
-    this.#copySpace = new CopySpace({ space: options.space, clock: options.clock, measure, warn: options.hooks.snapshotFailed })
+    this.#copySpace = new CopySpace({ ...options, space: options.space, measure, warn: options.hooks.snapshotFailed })
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
     this.#log.appliedBytes = this.#bytesAppliedBeforeStart()
-    if (options.space !== undefined) options.space.replica = { machine: options.machine, onFull: () => this.applied(0) }
+    if (options.space !== undefined) options.space.replica = { machine: options.machine, onFull: () => this.#diskFilled() }
+  }
+
+  #diskFilled(): void {
+    if (this.#durable !== null && this.#core.peers().some(({ snapshot }) => snapshot?.phase === 'sending')) this.#copySpace.filled()
+    this.applied(0)
   }
 
   /** Called after each batch. Starts a snapshot if one is due. */
@@ -266,7 +271,7 @@ export class SnapshotTaker<Result> {
     // A caller that still waits cannot use the snapshot at this index: it is lost, or only a reference. A later index may never commit.
     const replace = this.#waiters.length > 0 && index === this.#snapshotIndex
     if (index <= this.#snapshotIndex && !replace) return this.#space?.setShortage('snapshot', null)
-    const isCopyForPeer = this.#compactionKind === 'reference' && this.#waiters.every(({ isPeer }) => isPeer)
+    const isCopyForPeer = this.#durable !== null && this.#waiters.length > 0 && this.#waiters.every(({ isPeer }) => isPeer)
     this.#phase = { type: 'writing', sinceMs: this.#space?.clock.now() ?? 0, isCopyForPeer }
     this.#log.appliedBytes = 0
     invariant(index <= this.#core.lastIndex, 'a snapshot ends at an entry of the log', { index })
@@ -300,7 +305,7 @@ export class SnapshotTaker<Result> {
     this.#phase = { type: 'pausing', timer }
   }
 
-  /** The log can be compacted without this copy, so the member does not count as full. */
+  /** Only peers have asked for this copy, so the member does not count as full. */
   #giveUpCopy(error: BalsaError): void {
     this.#phase = IDLE
     for (const waiter of this.#waiters) if (waiter.isPeer) waiter.reject(error)

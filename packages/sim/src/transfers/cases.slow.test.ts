@@ -56,6 +56,22 @@ describe('a machine on disk without space for a copy', () => {
     for (const member of cluster.members) cluster.heal(member)
     expect(await converges(10 * MINUTE_MS)).toBe(true)
   })
+
+  it('fills each disk at most once if the copy fits, but the writes during its transfer do not', async () => {
+    const snapshots = { maxLogBytes: 600, trailingEntries: 0 }
+    const plan = { kind: 'disk', stateBytes: 200_000, chunkBytes: 4096, snapshots, samplesSpace: true } as const
+    const { cluster, leader, receiver, third, converges } = await withOneBehind(plan)
+    for (const { disk } of [leader, third]) disk.capacityBytes = disk.fileBytes + 230_000
+    cluster.lane.bytesPerMs = 2
+    cluster.revive(receiver)
+    let failedRounds = 0
+    for (let round = 0; round < 100; round++) {
+      await cluster.until(3000)
+      if (!(await cluster.write(3, 300))) failedRounds++
+    }
+    expect(failedRounds).toBeLessThanOrEqual(2)
+    expect(await converges(10 * MINUTE_MS)).toBe(true)
+  })
 })
 
 describe.each(['store', 'memory'] as const)('a slow link to a machine of the kind %s', (kind) => {
@@ -86,6 +102,17 @@ describe('a receiver with a full disk', () => {
 })
 
 describe("the leader's snapshot file", () => {
+  it('is written again if a bit is wrong, even if the receiver then leaves', async () => {
+    const { cluster, leader, receiver } = await withOneBehind({})
+    const isLost = () => leader.repair.storage?.snapshots.isLatestLost === true
+    cluster.newestFile(leader, INSTALLED_FILE)?.file.flip(1000, 1)
+    leader.diskConditions.slowDirectoryMs = 500
+    cluster.revive(receiver)
+    expect(await cluster.until(20_000, isLost)).toBe(true)
+    cluster.cutOff(receiver)
+    expect(await cluster.until(20_000, () => !isLost())).toBe(true)
+  })
+
   it('is written again if a bit is wrong, while the quorum needs the receiver', async () => {
     const { cluster, leader, receiver, third, converges } = await withOneBehind({})
     cluster.newestFile(leader, INSTALLED_FILE)?.file.flip(1000, 1)
