@@ -1,4 +1,5 @@
 import type { SnapshotMeta } from '../base/types.js'
+import { recordLoss } from './blocked-peers.js'
 import type { Input } from './effects.js'
 import type { Progress, SnapshotSending } from './progress.js'
 import { startRetryTimer } from './retry.js'
@@ -110,6 +111,7 @@ export function handleStoredOffset(state: CoreState, progress: Progress, sending
   // interval. After a duplicate response, resend only if nothing was sent for a whole interval.
   const sinceMs = nextOffset === stored ? sending.sentMs : sending.rewoundMs
   sending.wanted = nextOffset
+  recordLoss(state, progress)
   if (state.nowMs - sinceMs >= state.options.heartbeatIntervalMs) resendSnapshot(state, progress)
 }
 

@@ -46,7 +46,7 @@ async function start(size: number, snapshotBytesPerSecond = Infinity) {
     crashStyle: { lost: 1, prefix: 0, subset: 0, torn: 0 },
     killShare: 1,
     clock: () => ({ offsetMs: 0, rate: 1, turnMs: 0 }),
-    service: () => ({ machine: machine(), fingerprint: null, replicaOptions: { forwarding: true } }),
+    service: () => ({ machine: machine(), fingerprint: null }),
     observers: [],
   })
   for (const member of world.members) member.start()
@@ -56,7 +56,7 @@ async function start(size: number, snapshotBytesPerSecond = Infinity) {
   invariant(leader !== undefined && first !== undefined && second !== undefined, 'the cluster has a leader and followers')
   const { term } = replicaOf(leader)
   const pass = (ms: number) => holdsWithin(world, ms, () => false)
-  const write = (bytes: number, at = leader) => replicaOf(at).propose(new Uint8Array(bytes), { timeoutMs: 30 * MINUTE_MS })
+  const write = (bytes: number, at = leader) => replicaOf(at).propose(new Uint8Array(bytes), { forward: true, timeoutMs: 30 * MINUTE_MS })
   const changeLinks = (member: SimMember, change: (link: Link) => void, ways: readonly string[] = ['out', 'in']): void => {
     for (const { id } of world.members) {
       if (ways.includes('out')) change(world.network.link(member.id, id))
@@ -179,6 +179,16 @@ describe('a leader steps down', () => {
     await pass(MINUTE_MS)
     expect(await finish(write(bytes, second), 1000)).toEqual({ write: 'fulfilled', elections: 1 })
     expect(lost.state).toBe('rejected')
+  })
+
+  it('if the chunks for a voter are lost', async () => {
+    const { leader, first, pass, write, changeLinks, outrun, finish } = await start(5)
+    await outrun(first)
+    changeLinks(leader, wrongMtu)
+    first.start()
+    await pass(20_000)
+    expect(replicaOf(leader).role).toBe('follower')
+    expect(await finish(write(2000, first), 1000)).toEqual({ write: 'fulfilled', elections: 1 })
   })
 
   it('and reports the cause until its links are repaired', async () => {
