@@ -17,6 +17,7 @@ import { jobs } from './catalogue/jobs.mjs'
 import { lifecycle } from './catalogue/lifecycle.mjs'
 import { logSpace } from './catalogue/log-space.mjs'
 import { liveness } from './catalogue/liveness.mjs'
+import { majority } from './catalogue/majority.mjs'
 import { membership } from './catalogue/membership.mjs'
 import { mirrors } from './catalogue/mirrors.mjs'
 import { progress } from './catalogue/progress.mjs'
@@ -79,6 +80,7 @@ export const catalogue = [
   ...sessions,
   ...takeover,
   ...transfers,
+  ...majority,
 ]
 
 /** The number of bugs with keys A to H, not counting variants: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */

@@ -146,6 +146,12 @@ export const CHECKS = {
       'TR1',
       'While other members stay broken, a quorum that needs a snapshot converges without a write, and then commits',
     ],
+    'majority-serves': [
+      'MJ1',
+      'While a minority stays broken, the majority commits, reads, expires a lease and replaces a member, each within 60 s and 60 election timeouts',
+    ],
+    'majority-settles': ['MJ4', "Within that time, one leader stays for a lock's whole TTL"],
+    'majority-keeps-locks': ['MJ2', 'Under a leader of the majority, a client keeps its lock, even if it began at a broken member'],
     'serves-after-healing': ['L3', 'Clients can then write and read'],
     'every-member-serves': ['L12', 'Every member with data is ready and takes writes and admin calls'],
     'no-election-when-healthy': ['D8', 'Ten election timeouts pass without an election'],

@@ -122,23 +122,37 @@ export class Nemesis implements Arena {
 
   /** Ends all faults, and starts every member that is not permanently down. */
   heal(): void {
+    this.#stopped = true
+    this.healedAtMs = this.world.nowMs
+    this.world.network.heal()
+    this.#healAllBut([])
+    this.world.trace.add(this.world.nowMs, 0, 'heal')
+  }
+
+  /** Ends all faults but those of the minority's processes, disks and cut links, which stay until `heal`. */
+  freeze(minority: readonly SimMember[]): void {
+    this.world.network.heal(minority.map(({ id }) => id))
+    this.#healAllBut(minority)
+    this.world.trace.add(this.world.nowMs, 0, 'freeze', 0, 0, 0, minority.map(({ id }) => id).join())
+  }
+
+  #healAllBut(minority: readonly SimMember[]): void {
     const { world } = this
     this.healed++
-    this.healedAtMs = world.nowMs
-    this.#stopped = true
     world.crashPerCall = 0
     world.crashPerRepairCall = 0
-    world.network.heal()
     world.network.conditions = { ...CALM_NETWORK }
     this.streams.heal()
     for (const member of world.members) {
-      Object.assign(member.diskConditions, GOOD_DISK)
       member.clockShape.turnMs = 0
       member.slowRestore = null
+      // A leader that reads slowly may stay, and then takes arbitrarily long to send its state. Passing errors must pass.
+      Object.assign(member.diskConditions, { slowReadMs: 0, slowSnapshotMs: 0, slowCallRate: 0, refused: [] })
+      if (minority.includes(member)) continue
+      Object.assign(member.diskConditions, GOOD_DISK)
       world.resume(member)
       if (!member.out && member.life === null) member.start()
     }
     world.scheduler.unsettled = true
-    world.trace.add(world.nowMs, 0, 'heal')
   }
 }

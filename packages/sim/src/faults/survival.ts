@@ -22,9 +22,13 @@ export class Survival {
 
   /** Whether this member may be corrupted or lost permanently. */
   mayLose(victim: SimMember): boolean {
+    return victim.lost ? !this.isExhausted : this.mayDoWithout([victim])
+  }
+
+  /** Whether the cluster can work without these members, and without those that are already lost. */
+  mayDoWithout(victims: readonly SimMember[]): boolean {
     if (this.isExhausted) return false
-    if (victim.lost) return true
-    const isLost = (id: MemberId): boolean => id === victim.id || this.#isLost(id)
+    const isLost = (id: MemberId): boolean => victims.some((victim) => victim.id === id) || this.#isLost(id)
     return [...this.#possible(), ...this.planned].every((configuration) => survives(configuration, isLost))
   }
 

@@ -1,5 +1,6 @@
 import { refusalError } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
+import { DEFAULT_ELECTION_TIMEOUT_MS } from '@balsa/raft/internal'
 import { converged } from '../swarm/convergence.js'
 import type { KvMember, KvMembers } from '../world/kv-members.js'
 import { holdsWithin, outcomeWithin } from '../world/waiting.js'
@@ -17,6 +18,8 @@ async function writeAndList({ life, service }: KvMember): Promise<void> {
 
 /** Checks that every data member of the healed cluster reports ready, accepts a write and an admin call, and has dropped closed watches. */
 export async function checkMembersServe(world: World, { serving }: KvMembers): Promise<void> {
+  // A leader that has stepped down because of its links is not ready until it has tested them again.
+  const retestMs = 50 * (world.options.core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS)
   // Skip the check if a member may have undetected corruption, because that member may stop at any moment.
   if (serving.some(({ life }) => life.member.lost)) return
   const listed = serving.find(({ replica }) => replica.role === 'leader')?.replica.status().configuration.members ?? []
@@ -30,7 +33,7 @@ export async function checkMembersServe(world: World, { serving }: KvMembers): P
     const isUnknown = outcome.error instanceof BalsaError && outcome.error.code === 'OUTCOME_UNKNOWN'
     if (isUnknown && replica.status().snapshotIndex > snapshotIndex) continue
     if (outcome.state !== 'fulfilled') violate(world, 'every-member-serves', `member ${replica.id} does not serve: ${outcome.describe()}`)
-    if (!(await holdsWithin(world, DEADLINE_MS, () => service.readiness.ready && service.divergence === null)))
+    if (!(await holdsWithin(world, DEADLINE_MS + retestMs, () => service.readiness.ready && service.divergence === null)))
       violate(world, 'every-member-serves', `member ${replica.id} reports ${JSON.stringify([service.readiness, service.divergence])}`)
     if (!(await holdsWithin(world, DEADLINE_MS, () => machine.watches.size === 0)))
       violate(world, 'queues-drain', `member ${replica.id} keeps ${machine.watches.size} watches of clients that have closed`)

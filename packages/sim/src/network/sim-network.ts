@@ -141,11 +141,11 @@ export class SimNetwork {
     return this.#links.values()
   }
 
-  /** Ends every fault of the network. */
-  heal(): void {
+  /** Ends every fault of the network, but for the cut links of the members in `except`. */
+  heal(except: readonly number[] = []): void {
     this.filters = []
     for (const link of this.#links.values()) {
-      link.cuts.clear()
+      if (!except.includes(link.from) && !except.includes(link.to)) link.cuts.clear()
       link.cloggedUntilMs = 0
       link.bytesPerSecond = Infinity
       link.freeAtMs = 0

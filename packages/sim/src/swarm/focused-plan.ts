@@ -1,3 +1,5 @@
+import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS, invariant } from '@balsa/raft/internal'
+import { SITUATIONS } from '../faults/lasting-faults.js'
 import { CALM_STREAMS } from '../network/sim-streams.js'
 import type { FaultRates, Plan, Profile } from './plan.js'
 
@@ -58,6 +60,15 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     snapshots: { maxLogBytes: 2000, trailingEntries: 5 },
     storage: { ...plan.storage, segmentBytes: 4096 },
   }
+}
+
+/** Adjusts a calm plan for a short run with the default options, and then the majority phase in a known situation. */
+export function withSituation({ storeThinkMs: _store, service, ...calm }: Plan): Plan {
+  const situation = SITUATIONS[(calm.seed - 1) % SITUATIONS.length]
+  invariant(situation !== undefined && service !== undefined, 'every seed has a situation and a service')
+  const core = { heartbeatIntervalMs: DEFAULT_HEARTBEAT_INTERVAL_MS, electionTimeoutMs: DEFAULT_ELECTION_TIMEOUT_MS }
+  const plan: Plan = { ...calm, profile: 'majority', calm: false, chaosMs: 2000, size: situation.size, situation, core }
+  return { ...plan, service: { ...service, forwarding: 'always' } }
 }
 
 /** Adjusts a plan for stores that each stay with one member. The log is short, so that a partitioned member needs a snapshot. */

@@ -206,6 +206,9 @@ const STATES: readonly string[] = [
   'network reorder',
   'network cut',
   'network filter',
+  'network hung connection',
+  'majority phase',
+  'majority replaces a member',
   'network slow link overflow',
 ]
 

@@ -2,10 +2,11 @@ import { type CoreOptions, type ReplicaLimits, SeededRandom, type SlownessPolicy
 import type { WorkloadPlan } from '../clients/workload.js'
 import type { DiskConditions } from '../disk/disk-port.js'
 import type { CrashStyle } from '../disk/sim-disk.js'
+import type { Situation } from '../faults/lasting-faults.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import type { StreamConditions } from '../network/sim-streams.js'
 import { CALM_WORKLOAD } from './calm-workload.js'
-import { recreated, withFocus } from './focused-plan.js'
+import { recreated, withFocus, withSituation } from './focused-plan.js'
 import { type ServicePlan, withServiceLoad } from './service-plan.js'
 
 export const PROFILES = [
@@ -42,6 +43,7 @@ export const PROFILES = [
   'jobs',
   'updates',
   'sites',
+  'majority',
   'calm',
   'drills',
   'load',
@@ -128,6 +130,8 @@ export interface Plan {
   readonly storeThinkMs?: number
   /** What the run does with the service layer. If absent, it has only native clients, and no users, upgrades or admin calls. */
   readonly service?: ServicePlan
+  /** The faults of the majority phase. If absent, they are drawn. */
+  readonly situation?: Situation
 }
 
 /** The highest rate of each fault. An enabled fault gets between a tenth of it and all of it. */
@@ -244,6 +248,7 @@ const BY_REMAINDER: Readonly<Record<number, Profile>> = {
 }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
+  if (wanted === 'majority') return withSituation(drawWith(seed, 'calm', undefined))
   const reserved = seed % 40 === 33 ? 'addresses' : seed % 40 === 25 ? 'updates' : BY_REMAINDER[seed % 20]
   // These profiles take no seed that enables authentication, and `updates` none that upgrades, or too few of those would remain.
   const unreserved = reserved === 'replacement' || reserved === 'cache' || reserved === 'updates' ? drawWith(seed, wanted, undefined) : null

@@ -27,6 +27,7 @@ import { type Invariants, invariantsOf } from '../invariants/index.js'
 import { checkLinearizability } from '../invariants/linearizability.js'
 import { checkLiveness } from '../invariants/liveness.js'
 import { Authorization, GUEST } from '../invariants/authorization.js'
+import { checkMajority } from '../invariants/majority.js'
 import { checkMembersServe } from '../invariants/members-serve.js'
 import { checkDivergence, checkStateLoss } from '../invariants/repair-drills.js'
 import { checkSites, setDistances } from '../invariants/site-drills.js'
@@ -292,6 +293,7 @@ class SwarmRun {
     workload.stop()
     for (const activity of activities) activity.stop()
     this.readers.stop()
+    await checkMajority(nemesis, this.members, () => workload.clientOptions(131, Infinity))
     nemesis.heal()
     await this.#callsEnd()
     workload.close()

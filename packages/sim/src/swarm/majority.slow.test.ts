@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest'
+import { SITUATIONS } from '../faults/lasting-faults.js'
+import { runSeed } from './run-seed.js'
+
+it.each(SITUATIONS.map((situation, at) => [situation, at + 1] as const))(
+  'a healthy majority serves beside %j',
+  async (_situation, seed) => {
+    const { violation, coverage } = await runSeed(seed, { profile: 'majority', globals: globalThis })
+    expect(violation, `npm run sim -- --profile majority --replay ${seed}`).toBeNull()
+    expect(coverage).toMatchObject({ 'majority phase': 1, 'majority replaces a member': 1 })
+  },
+)
