@@ -28,6 +28,7 @@ export default {
     'apt-get',
     'dpkg-deb',
     'etcd',
+    'tc',
     'chrt',
     'taskset',
     'chromium',
