@@ -77,11 +77,11 @@ export function userService(life: Life, kind: MachineKind, stateBytes: number, s
 export const epochCommand = (id: number, clusterVersion: number): Uint8Array =>
   encodeCommand({ type: 'epoch', clusterVersion, id, maxHistoryBytes: 2 ** 30, restarted: false })
 
-/** `clusterVersion` returns the version that a new leader sets. */
+/** `clusterVersion` returns the version that a new leader sets. Version 1 has no command for that. */
 export function storeService(life: Life, kind: MachineKind, clusterVersion: () => number): Service {
   const { clock, backend, maxClusterVersion = MAX_CLUSTER_VERSION } = life
   const machine = new KvStateMachine({ clock, maxClusterVersion, ...(backend && { backend }) })
   const firstCommand = ({ index }: { readonly index: number }): Uint8Array | null =>
-    kind === 'store' || machine.clusterVersion < clusterVersion() ? epochCommand(index, clusterVersion()) : null
+    (kind === 'store' && clusterVersion() > 1) || machine.clusterVersion < clusterVersion() ? epochCommand(index, clusterVersion()) : null
   return { machine, kind: 'store', fingerprint: () => `${machine.stateHash}`, replicaOptions: { maxClusterVersion, firstCommand } }
 }

@@ -18,6 +18,8 @@ import { ELECTION_MS, TransferCluster, type TransferPlan } from './transfer-clus
 const EPISODES = 6
 /** The longest retransmission timeout, and time for the elections and slow calls that are still pending. */
 const CONVERGENCE_MS = (64 + 60) * ELECTION_MS
+/** After a copy of a machine on disk did not fit, the leader pauses this long if its free bytes do not show why. */
+const COPY_PAUSE_MS = 30_000
 /** How often the state and two windows may cross a slow link meanwhile. */
 const CROSSINGS = 3
 const FATES = ['down', 'cut off', 'deaf', 'full', 'well'] as const
@@ -228,7 +230,8 @@ export class TransferRun {
   async #demand(failure: string, quorum: readonly SimMember[], condition: () => boolean): Promise<void> {
     const { plan, lane, isOnEngine } = this.#cluster
     const stateBytes = isOnEngine ? Math.max(...quorum.map(({ disk }) => disk.fileBytes)) : plan.stateBytes
-    const limitMs = CONVERGENCE_MS + lane.timeFor(CROSSINGS * (stateBytes + 2 * plan.windowChunks * plan.chunkBytes))
+    const pauseMs = plan.kind === 'disk' && this.world.coverage.count('disk write ENOSPC') > 0 ? COPY_PAUSE_MS : 0
+    const limitMs = CONVERGENCE_MS + pauseMs + lane.timeFor(CROSSINGS * (stateBytes + 2 * plan.windowChunks * plan.chunkBytes))
     if (!(await this.#cluster.until(limitMs, condition))) this.#fail(failure, quorum, limitMs)
   }
 
