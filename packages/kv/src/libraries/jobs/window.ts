@@ -30,7 +30,8 @@ export const PAGE_TOKENS = 256
 
 /**
  * The first few hundred waiting tokens under one prefix, read in pages and kept current by a watch. A page may be newer than the watch.
- * The window then shows outdated tokens until the watch catches up, and claims on them fail.
+ * The window then shows outdated tokens until the watch catches up, and claims on them fail. Of many overdue delayed jobs, only those in
+ * the window compete by priority.
  */
 export class Window {
   readonly prefix: string
