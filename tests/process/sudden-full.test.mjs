@@ -150,7 +150,7 @@ test('a young store on a full disk deletes all its keys, and opens again', OPTIO
   context.after(freeDisk)
   const dataDir = mkdtempSync(join(root, 'data-'))
   const young = await openStore({ dataDir, logger })
-  for (let at = 0; at < 150; at++) await young.put(`key${at}`, 'value')
+  await Promise.all(Array.from({ length: 150 }, (_, at) => young.put(`key${at}`, 'value')))
   await young.close()
   fillDisk()
   const first = await openStore({ dataDir, logger })
