@@ -9,6 +9,8 @@ import { violate } from './violate.js'
 
 /** The time limit of each step, in election timeouts. It allows several failed elections. */
 const STEP_TIMEOUTS = 80
+/** The longest cool-down of any plan. A member that has recently led twice gets no handover for this long. */
+const COOL_DOWN_MS = 30_000
 const IDS = [1, 2, 3, 4, 5]
 const WRITE = encodeCommand({ type: 'delete', stamp: null, key: Uint8Array.of(0x64) })
 
@@ -43,16 +45,16 @@ class SiteDrills {
     scheduler.after(this.#timeoutMs / 6, null, () => this.keepWriting())
   }
 
-  async #require(check: string, what: string, condition: () => boolean): Promise<void> {
+  async #require(check: string, what: string, condition: () => boolean, extraMs = 0): Promise<void> {
     const world = this.#world
-    if (!(await holdsWithin(world, STEP_TIMEOUTS * this.#timeoutMs, condition)))
+    if (!(await holdsWithin(world, STEP_TIMEOUTS * this.#timeoutMs + extraMs, condition)))
       violate(world, check, `expected ${what}: ${describeMembers(world)}`)
     world.coverage.hit(`checked ${check}`)
   }
 
-  #commits(check: string, what: string, ids: number[]): Promise<void> {
+  #commits(check: string, what: string, ids: number[], extraMs = 0): Promise<void> {
     const last = Math.max(...this.#replicas(ids).map((replica) => replica.status().lastIndex), this.#leader?.status().lastIndex ?? 0)
-    return this.#require(check, what, () => ids.every((id) => (this.#world.member(id).life?.core?.commitIndex ?? 0) > last))
+    return this.#require(check, what, () => ids.every((id) => (this.#world.member(id).life?.core?.commitIndex ?? 0) > last), extraMs)
   }
 
   #pass(timeouts: number): Promise<void> {
@@ -68,7 +70,7 @@ class SiteDrills {
   async breakLink(isMutual: boolean): Promise<void> {
     const leader = this.#leader?.id ?? 1
     this.#cut([leader], [(leader % 3) + 1], isMutual)
-    await this.#commits('broken-link-is-bypassed', 'every member to get new writes', [1, 2, 3])
+    await this.#commits('broken-link-is-bypassed', 'every member to get new writes', [1, 2, 3], COOL_DOWN_MS)
     this.#world.network.heal()
     await this.#pass(2)
   }
