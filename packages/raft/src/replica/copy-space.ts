@@ -52,6 +52,7 @@ export class CopySpace {
   async attempt(write: () => Promise<SnapshotMeta>): Promise<SnapshotMeta> {
     const previous = this.#failure
     if (previous !== null && !(await this.#mayFit(previous))) throw noSpace(this.#neededBytes(previous))
+    const freeBytes = this.#freeBytes
     try {
       const meta = await write()
       this.#failure = null
@@ -60,7 +61,7 @@ export class CopySpace {
     } catch (cause) {
       if (this.#parts.space === undefined || !isDiskFull(cause)) throw cause
       const copyBytes = await this.#parts.measure()
-      const isReported = this.#freeBytes < copyBytes + this.#parts.space.leastBytes
+      const isReported = Math.min(freeBytes, this.#freeBytes) < copyBytes + this.#parts.space.leastBytes
       throw this.#fail({ copyBytes, marginBytes: 0, isReported }, cause)
     }
   }
