@@ -80,17 +80,20 @@ class MajorityPhase {
   async run(): Promise<void> {
     // Each attempt takes another lock, because an abandoned one may still succeed.
     const lock = () => this.#eventually('take a lock', () => this.#client.lock(`${KEY} ${this.#world.nowMs}`, { ttlMs: this.#ttlMs }))
+    const commitIndex = Math.max(...this.#world.members.map(({ life }) => life?.core?.commitIndex ?? 0))
     let held = await lock()
+    const isCaughtUp = this.#isCaughtUp(commitIndex)
     let term = this.#leader?.life?.core?.term
     this.#addFaults()
     await this.#eventually('commit a large write', () => this.#client.put(KEY, LARGE_VALUE))
     await this.#eventually('grant a lease', async () => this.#client.put(KEY, '', { lease: (await this.#client.grantLease(LEASE_MS)).id }))
-    // One term must outlast the lock's TTL and any periodic fault. A lock may be lost to a failover, or under a leader of the minority.
+    // One term must outlast the lock's TTL and any periodic fault. A lock may be lost to a failover, under a leader of the minority, or
+    // while the quorum waits for a member to catch up.
     const steadyMs = Math.max(this.#ttlMs, this.#faults.includes('crashLoop') ? CRASH_LOOP_MS : 0)
     const hasChanged = (): boolean => term === undefined || this.#leader?.life?.core?.term !== term
     const untilMs = this.#world.nowMs + this.#boundMs
     while (await holdsWithin(this.#world, steadyMs, () => hasChanged() || held.signal.aborted)) {
-      if (!hasChanged() && this.#majority.some((member) => member === this.#leader))
+      if (isCaughtUp && !hasChanged() && this.#majority.some((member) => member === this.#leader))
         violate(this.#world, 'majority-keeps-locks', this.#explain('keep a held lock'))
       if (this.#world.nowMs > untilMs) violate(this.#world, 'majority-settles', this.#explain(`keep one leader for ${steadyMs} ms`))
       held.release().catch(() => undefined)
@@ -104,6 +107,11 @@ class MajorityPhase {
     await this.#replace()
     await outcomeWithin(this.#world, this.#ttlMs, this.#client.close())
     this.#world.coverage.hit('majority phase')
+  }
+
+  #isCaughtUp(index: number): boolean {
+    const voters = this.#configuration?.voters ?? []
+    return this.#majority.every(({ id, life }) => !voters.includes(id) || (life?.core?.lastIndex ?? 0) >= index)
   }
 
   #addFaults(): void {
