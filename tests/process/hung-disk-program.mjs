@@ -35,17 +35,21 @@ async function startReplica() {
 }
 
 const app = await (entryPoint === 'Replica' ? startReplica() : startStore(entryPoint === 'A shared store'))
-const write = (/** @type {number} */ bytes) => app.write(new Uint8Array(bytes)).then(() => console.log('written'))
+/** @param {number} count @param {number} bytes */
+async function write(count, bytes) {
+  for (let left = count; left > 0; left--) await app.write(new Uint8Array(bytes))
+  console.log('written')
+}
 
 writeFileSync(`${scenario}.hung`, '')
 if (scenario === 'growth') {
   // This passes the middle of the first segment. The next one is then prepared, and its fsync holds a file thread.
-  await write(40 * KIB)
+  await write(10, 900 * KIB)
   // The first segment still takes writes, on another thread.
-  await write(KIB)
+  await write(1, KIB)
 }
 const stalled = once(reports, 'stalled')
-const written = write(scenario === 'growth' ? 40 * KIB : 1)
+const written = scenario === 'growth' ? write(10, 900 * KIB) : write(1, 1)
 await stalled
 console.log('stalled')
 const recovered = once(reports, 'recovered')

@@ -1,5 +1,5 @@
 // @ts-check
-/** A new member reports a hung disk, although its log is small and it starts with one file thread. disk-shim.c holds the real fsyncs. */
+/** A new member reports a hung disk, although it starts with one file thread. disk-shim.c holds the real fsyncs. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
