@@ -2,7 +2,7 @@
 /** Tests a shared store from a process that does not run its member. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { chmodSync, chownSync, cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, chownSync, cpSync, existsSync, readdirSync, renameSync, rmSync, utimesSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -86,6 +86,7 @@ test('removes a dead socket that has got its bound name back, as Bun and Deno le
   await (await machine.start()).kill()
   const pathOf = (name = '') => join(machine.dataDir, 'balsa-sockets', name)
   renameSync(pathOf(machine.sockets().find((name) => name.startsWith('m-'))), pathOf('left.new'))
+  utimesSync(pathOf('left.new'), 1, 1)
   await machine.open()
   assert.equal(existsSync(pathOf('left.new')), false)
 })

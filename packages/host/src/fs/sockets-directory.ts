@@ -26,6 +26,8 @@ import { realpath, writeFile } from './without-pool.js'
 
 const IS_WINDOWS = process.platform === 'win32'
 const RESTORE_INTERVAL_MS = 1000
+/** A socket refuses connections between its binding and its listening too. One that is older than this is past that. */
+const BINDING_MS = 5000
 const NAMESPACE_TAG = /-([\da-f]{6})$/
 /** Without the namespace's tag. Only Linux has that, and it has room for it: its addresses are longer, and its process IDs shorter. */
 const MAX_NAME_LENGTH = 26
@@ -194,8 +196,7 @@ export class SocketsDirectory {
     const bound = readdirSync(this.#path).filter((file) => file.endsWith('.new'))
     const outcomes = await Promise.all(bound.map((file) => tryConnect(this.#addressOf(file))))
     const refusing = bound.filter((_, at) => outcomes[at] === 'ECONNREFUSED').map((file) => join(this.#path, file))
-    // A socket that has just been bound refuses too, until it listens.
-    for (const path of refusing) if (wasRenamed(path)) removeClaim(path)
+    for (const path of refusing) if (ageMsOf(path) > BINDING_MS) removeClaim(path)
     return outcomes.includes('connected')
   }
 
@@ -225,10 +226,7 @@ export class SocketsDirectory {
   }
 }
 
-function wasRenamed(path: string): boolean {
-  const stats = lstatSync(path, { throwIfNoEntry: false })
-  return stats !== undefined && stats.ctimeMs > stats.mtimeMs
-}
+const ageMsOf = (path: string): number => Date.now() - (lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Infinity)
 
 function inodeOf(path: string): bigint | undefined {
   try {
