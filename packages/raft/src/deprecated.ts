@@ -137,10 +137,10 @@ export type {
 } from './replica/consensus-core.js'
 export {
   /** @deprecated Internal. */ retryCall,
-} from './replica/retry.js'
+} from './replica/calls/retry.js'
 export {
   /** @deprecated Internal. */ SessionProposer,
-} from './replica/session-proposer.js'
+} from './replica/sessions/session-proposer.js'
 export {
   /** @deprecated Internal. */ sessionTag,
 } from './replica/sessions/session-format.js'

@@ -16,13 +16,13 @@ export type { FileHandle, FileSystem } from './ports/file-system.js'
 export type { IncomingState, SharedState, StateTransfer } from './ports/shared-state.js'
 export type { AppliedCommand, DiskState, DiskStateMachine, DurableState, StateMachine } from './ports/state-machine.js'
 export type { Lane, Transport, TransportHandlers, VersionRange } from './ports/transport.js'
-export type { CallOptions, ProposeOptions } from './replica/calls.js'
-export type { MembershipChanged } from './replica/changes.js'
+export type { CallOptions, ProposeOptions } from './replica/calls/calls.js'
+export type { MembershipChanged } from './replica/calls/changes.js'
 export type { EventOf, EventStreamOptions, ReplicaEvent, ReplicaEventType } from './replica/events.js'
 export type { ReplicaLimits, ReplicaOptions } from './replica/options.js'
-export type { PeerCallHandler } from './replica/peer-calls.js'
-export type { Proposed, Started } from './replica/proposals.js'
-export type { AgedAnswer, ReadOptions } from './replica/read-options.js'
+export type { PeerCallHandler } from './replica/peers/peer-calls.js'
+export type { Proposed, Started } from './replica/calls/proposals.js'
+export type { AgedAnswer, ReadOptions } from './replica/reads/read-options.js'
 export {
   type ChangeOptions,
   type CloseOptions,
@@ -31,8 +31,8 @@ export {
   type ReplicaStatus,
   type WaitCondition,
 } from './replica/replica.js'
-export type { SlownessPolicy } from './replica/slowness.js'
-export type { SnapshotPolicy } from './replica/snapshot-policy.js'
+export type { SlownessPolicy } from './replica/health/slowness.js'
+export type { SnapshotPolicy } from './replica/snapshots/snapshot-policy.js'
 export type { ResultCodec } from './replica/sessions/session-table.js'
 export {
   asIndex,

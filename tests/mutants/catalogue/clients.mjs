@@ -104,8 +104,8 @@ export const clients = [
     key: 'G10',
     title: 'a proposal gets the result of another entry at its index',
     patches: [
-      ['raft/replica/proposals', 'if (proposal.term === term) {', 'if (true) {'],
-      ['raft/replica/proposals', 'if (proposal.index <= commitIndex || proposal.term === leaderTerm)', 'if (true)'],
+      ['raft/replica/calls/proposals', 'if (proposal.term === term) {', 'if (true) {'],
+      ['raft/replica/calls/proposals', 'if (proposal.index <= commitIndex || proposal.term === leaderTerm)', 'if (true)'],
     ],
     swarm: ['sessions', 'deposed', 'churn', 'elections', 'default', 'network'],
   },
@@ -187,7 +187,7 @@ export const clients = [
   {
     key: 'H5',
     title: 'the number of pending reads has no limit',
-    patches: [['raft/replica/reads', 'if (this.#pending >= this.#maxPending) {', 'if (false) {']],
+    patches: [['raft/replica/reads/reads', 'if (this.#pending >= this.#maxPending) {', 'if (false) {']],
     swarm: ['default', 'elections', 'network'],
     tests: ['packages/raft/src/replica'],
   },
@@ -201,14 +201,14 @@ export const clients = [
   {
     key: 'H7',
     title: 'a member counts as caught up when it knows a leader',
-    patches: [['raft/replica/waits', 'await this.#host.readIndex(options);\n                return;', 'return;']],
+    patches: [['raft/replica/calls/waits', 'await this.#host.readIndex(options);\n                return;', 'return;']],
     swarm: [],
     tests: ['packages/raft/src/replica/replica.test.ts'],
   },
   {
     key: 'H8',
     title: 'closing does not wait for work in flight',
-    patches: [['raft/replica/work-in-flight', 'while (this.#count > 0)', 'while (false)']],
+    patches: [['raft/replica/scheduling/work-in-flight', 'while (this.#count > 0)', 'while (false)']],
     swarm: ['default'],
     budget: 10,
     tests: ['packages/raft/src/replica/cluster.test.ts'],

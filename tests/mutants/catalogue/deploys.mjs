@@ -2,20 +2,20 @@
 /** Bugs in the state that a member serves after a restart, and in how `replicate()` handles deploys and bad commands. */
 
 const FIELD_RULES = ['packages/replicate/src/field-rules.slow.test.ts']
-const RECOVERY = ['packages/raft/src/replica/recovery.test.ts']
+const RECOVERY = ['packages/raft/src/replica/apply/recovery.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const deploys = [
   {
     key: 'Y1',
     title: 'a member trusts its applied index after a power loss',
-    patches: [['raft/replica/applied-record', 'isExact: isLatest && (flags & FLAG.exact) !== 0', 'isExact: true']],
+    patches: [['raft/replica/apply/applied-record', 'isExact: isLatest && (flags & FLAG.exact) !== 0', 'isExact: true']],
     swarm: ['deploy'],
   },
   {
     key: 'Y2',
     title: 'a member shows its state although its log has lost an entry that it applied',
-    patches: [['raft/replica/recovery', '{ ...plan, shownIndex: Infinity }', '{ ...plan, shownIndex: 0 }']],
+    patches: [['raft/replica/apply/recovery', '{ ...plan, shownIndex: Infinity }', '{ ...plan, shownIndex: 0 }']],
     tests: RECOVERY,
   },
   {

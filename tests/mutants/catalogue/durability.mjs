@@ -167,7 +167,7 @@ export const durability = [
     title: 'a snapshot claims a higher index than is applied',
     patches: [
       [
-        'raft/replica/apply-loop',
+        'raft/replica/apply/apply-loop',
         'return { ...this.#position, before: this.#before };',
         'return { ...this.#position, index: this.#commitIndex, before: this.#before };',
       ],

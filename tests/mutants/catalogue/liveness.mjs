@@ -5,7 +5,7 @@ export const liveness = [
   {
     key: 'LN1',
     title: 'a leader with a broken link keeps its leadership',
-    patches: [['raft/replica/reach', 'return better ?? null;', 'return null;']],
+    patches: [['raft/replica/health/reach', 'return better ?? null;', 'return null;']],
     swarm: ['sites'],
   },
   {
@@ -35,7 +35,7 @@ export const liveness = [
   {
     key: 'L2',
     title: 'the replica never frees the slot of a finished read',
-    patches: [['raft/replica/reads', 'this.#pending--;', '']],
+    patches: [['raft/replica/reads/reads', 'this.#pending--;', '']],
     swarm: ['drills'],
   },
   {
@@ -131,7 +131,7 @@ export const liveness = [
   {
     key: 'L16',
     title: 'waiting to catch up retries an overloaded read without a pause',
-    patches: [['raft/replica/waits', "if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {", 'if (false) {']],
+    patches: [['raft/replica/calls/waits', "if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {", 'if (false) {']],
     swarm: [],
     tests: ['packages/sim/src/swarm/overload.slow.test.ts'],
   },

@@ -20,14 +20,18 @@ export const majority = [
     key: 'MJ3',
     title: 'a badly connected leader hands over only to a member that reaches all of its peers',
     patches: [
-      ['raft/replica/reach', 'return this.#score(theirs) >', 'return pinged.every((id) => theirs.includes(id)) && this.#score(theirs) >'],
+      [
+        'raft/replica/health/reach',
+        'return this.#score(theirs) >',
+        'return pinged.every((id) => theirs.includes(id)) && this.#score(theirs) >',
+      ],
     ],
     swarm,
   },
   {
     key: 'MJ4',
     title: 'leadership keeps returning to a member in a crash loop',
-    patches: [['raft/replica/reach', '!formerLeaders.isBarred(peer.id, nowMs)', 'true']],
+    patches: [['raft/replica/health/reach', '!formerLeaders.isBarred(peer.id, nowMs)', 'true']],
     swarm,
   },
   {

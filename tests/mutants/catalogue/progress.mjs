@@ -5,7 +5,7 @@ export const progress = [
   {
     key: 'P1',
     title: 'a hung disk goes unnoticed',
-    patches: [['raft/replica/stall-monitor', 'this.#writesBegun++;', '']],
+    patches: [['raft/replica/health/stall-monitor', 'this.#writesBegun++;', '']],
     swarm: ['drills'],
   },
   {
@@ -23,7 +23,7 @@ export const progress = [
   {
     key: 'P4',
     title: 'reads keep waiting at a stalled member',
-    patches: [['raft/replica/stall-monitor', 'reads.refuseLinearizable(refusal);', '']],
+    patches: [['raft/replica/health/stall-monitor', 'reads.refuseLinearizable(refusal);', '']],
     swarm: ['drills'],
   },
   {

@@ -82,7 +82,7 @@ export const reads = [
   {
     key: 'E5',
     title: 'a confirmed read does not wait until its index is applied',
-    patches: [['raft/replica/reads', 'if (confirmed.index <= index)', 'if (true)']],
+    patches: [['raft/replica/reads/reads', 'if (confirmed.index <= index)', 'if (true)']],
     swarm: ['default', 'elections'],
   },
   {

@@ -7,7 +7,7 @@ export const snapshots = [
     title: 'the log is compacted before the snapshot is durable',
     patches: [
       [
-        'raft/replica/snapshot-taking',
+        'raft/replica/snapshots/snapshot-taking',
         "this.#finish('whole', this.#core",
         "this.#hooks.input({ type: 'snapshotTaken', meta: { index, term, timeMs, configuration, sizeBytes: 1, checksum: 0 }, firstIndexToKeep: asIndex(Math.max(1, index + 1 - this.#policy.trailingEntries)) });\n        this.#finish('whole', this.#core",
       ],
@@ -64,7 +64,7 @@ export const snapshots = [
     title: 'the state machine starts empty though there is a snapshot',
     patches: [
       [
-        'raft/replica/start-machine',
+        'raft/replica/apply/start-machine',
         'await restoreMachine(machine, storage, snapshot, () => false);',
         'await restoreMachine(machine, storage, null, () => false);',
       ],
@@ -76,11 +76,11 @@ export const snapshots = [
     title: 'the state is captured when the file is written, not when its index was taken',
     patches: [
       [
-        'raft/replica/snapshot-capture',
+        'raft/replica/snapshots/snapshot-capture',
         'const iterator = machine.snapshot()[Symbol.asyncIterator]();\n    const first = iterator.next();',
         'let iterator;\n    const first = Promise.resolve();\n    const begin = () => (iterator = machine.snapshot()[Symbol.asyncIterator]());',
       ],
-      ['raft/replica/snapshot-capture', 'for (let result = await first;', 'for (let result = await begin().next();'],
+      ['raft/replica/snapshots/snapshot-capture', 'for (let result = await first;', 'for (let result = await begin().next();'],
     ],
     swarm: ['snapshots', 'default'],
   },
@@ -96,7 +96,7 @@ export const snapshots = [
   {
     key: 'C7b',
     title: 'snapshots carry the initial configuration',
-    patches: [['raft/replica/snapshot-taking', 'this.#core.configurationAt(index);', 'this.#core.configurationAt(0);']],
+    patches: [['raft/replica/snapshots/snapshot-taking', 'this.#core.configurationAt(index);', 'this.#core.configurationAt(0);']],
     swarm: ['churn', 'deposed', 'membership'],
     budget: 40,
     tests: ['packages/raft/src/replica', 'packages/raft/src/core/membership.test.ts'],
@@ -104,7 +104,7 @@ export const snapshots = [
   {
     key: 'C8',
     title: 'snapshots carry the newest configuration, committed or not',
-    patches: [['raft/replica/snapshot-taking', 'this.#core.configurationAt(index);', 'this.#core.configuration;']],
+    patches: [['raft/replica/snapshots/snapshot-taking', 'this.#core.configurationAt(index);', 'this.#core.configuration;']],
     swarm: ['churn', 'deposed', 'membership'],
     tests: ['packages/raft/src/replica'],
   },
@@ -246,7 +246,7 @@ export const snapshots = [
     title: 'after an installation the entry at the snapshot’s index is applied again',
     patches: [
       [
-        'raft/replica/apply-loop',
+        'raft/replica/apply/apply-loop',
         'this.#before = null;\n        this.#position = { index: meta.index,',
         'this.#before = null;\n        this.#position = { index: asIndex(meta.index - 1),',
       ],

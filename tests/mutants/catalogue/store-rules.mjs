@@ -98,7 +98,7 @@ export const storeRules = [
   {
     key: 'Q2',
     title: 'an overloaded line refuses nobody, so each turn goes to a call without time',
-    patches: [['raft/replica/line', 'turnMs === 0 ||', 'true ||']],
+    patches: [['raft/replica/calls/line', 'turnMs === 0 ||', 'true ||']],
     tests: ['packages/service/src/overload.long.test.ts'],
   },
   {

@@ -41,13 +41,13 @@ export const transfers = [
   {
     key: 'TR6',
     title: "the store's state is not flushed before it is sent, so it can stay behind the snapshot",
-    patches: [['raft/replica/snapshot-opening', 'void durable.flush(index).then(resolve, reject)', 'resolve()']],
+    patches: [['raft/replica/snapshots/snapshot-opening', 'void durable.flush(index).then(resolve, reject)', 'resolve()']],
     swarm: ['transfers'],
   },
   {
     key: 'TR7',
     title: 'a snapshot file that is known to be lost is opened again and again, instead of being replaced',
-    patches: [['raft/replica/snapshot-taking', 'latest !== null && isLatestLost !== true &&', 'latest !== null &&']],
+    patches: [['raft/replica/snapshots/snapshot-taking', 'latest !== null && isLatestLost !== true &&', 'latest !== null &&']],
     swarm: ['transfers'],
     tests: ['packages/sim/src/transfers'],
   },
@@ -60,8 +60,8 @@ export const transfers = [
   {
     key: 'TR9',
     title: 'the chunks that wait behind a complete snapshot are stored, and replace it',
-    patches: [['raft/replica/snapshot-receiver', "if (stored === 'complete')\n", 'if (false)\n']],
-    tests: ['packages/raft/src/replica/snapshot-receiver.test.ts'],
+    patches: [['raft/replica/snapshots/snapshot-receiver', "if (stored === 'complete')\n", 'if (false)\n']],
+    tests: ['packages/raft/src/replica/snapshots/snapshot-receiver.test.ts'],
   },
   {
     key: 'TR10',

@@ -2,8 +2,8 @@
  * Finds followers that respond to heartbeats but receive no entries, as behind a wrong MTU. Check-quorum cannot see that, because
  * heartbeats are small and have a connection of their own.
  *
- * A blocked follower does not show whose link is at fault, so the driver then tests the links (replica/link-check.ts). The leader steps
- * down only if that finds a better member. Stepping down is always safe.
+ * A blocked follower does not show whose link is at fault, so the driver then tests the links (replica/health/link-check.ts). The leader
+ * steps down only if that finds a better member. Stepping down is always safe.
  */
 import type { MemberId } from '../base/types.js'
 import { becomeFollower } from './election.js'

@@ -5,7 +5,7 @@
 import { messageOf } from '../base/errors.js'
 import { type Configuration, formatId, type MemberId } from '../base/types.js'
 import type { Clock, Timer } from '../ports/clock.js'
-import { SILENT_TIMEOUTS } from '../replica/reach.js'
+import { SILENT_TIMEOUTS } from '../replica/health/reach.js'
 import type { Replica, ReplicaStatus } from '../replica/replica.js'
 import type { MemberLogger } from './options.js'
 

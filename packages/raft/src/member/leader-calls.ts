@@ -4,9 +4,9 @@
 import type { MembershipChange } from '../core/membership-change.js'
 import { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
-import type { CallOptions } from '../replica/calls.js'
-import { malformedChanges, type MembershipChanged } from '../replica/changes.js'
-import { termBound } from '../replica/peer-calls.js'
+import type { CallOptions } from '../replica/calls/calls.js'
+import { malformedChanges, type MembershipChanged } from '../replica/calls/changes.js'
+import { termBound } from '../replica/peers/peer-calls.js'
 import type { ChangeOptions, Replica } from '../replica/replica.js'
 import type { MemberId } from '../base/types.js'
 

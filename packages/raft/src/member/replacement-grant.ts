@@ -6,7 +6,7 @@
 import { BalsaError } from '../base/errors.js'
 import type { Member } from '../base/types.js'
 import type { Clock } from '../ports/clock.js'
-import { decodeReached, REACH, SILENT_TIMEOUTS, SURVEY_TIMEOUTS } from '../replica/reach.js'
+import { decodeReached, REACH, SILENT_TIMEOUTS, SURVEY_TIMEOUTS } from '../replica/health/reach.js'
 import type { Replica } from '../replica/replica.js'
 import { describePeer } from './cluster-view.js'
 import type { MemberNetwork } from './options.js'

@@ -4,7 +4,7 @@
  */
 import { BalsaError, messageOf } from '../base/errors.js'
 import type { Configuration, Member, MemberId } from '../base/types.js'
-import { INTRODUCE } from '../replica/peer-list.js'
+import { INTRODUCE } from '../replica/peers/peer-list.js'
 import type { Replica } from '../replica/replica.js'
 import { hasListedMajority, needsMajority } from './bootstrap-decision.js'
 import { type ClusterView, describePeer, entryOf, type PeerState } from './cluster-view.js'

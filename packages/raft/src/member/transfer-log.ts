@@ -4,7 +4,7 @@ import type { MemberId } from '../base/types.js'
 import type { SnapshotTransferStep } from '../core/effects.js'
 import type { Clock } from '../ports/clock.js'
 import type { Replica } from '../replica/replica.js'
-import { ON_TRANSFER } from '../replica/snapshot-sender.js'
+import { ON_TRANSFER } from '../replica/snapshots/snapshot-sender.js'
 import type { MemberLogger } from './options.js'
 
 const MESSAGES: Readonly<Record<SnapshotTransferStep, string>> = {

@@ -21,7 +21,7 @@ import { type MemberFiles, nullIfDamaged } from './files.js'
 import type { Position } from './messages.js'
 import type { RebuildOptions } from './rebuild.js'
 import { StagedSnapshot } from './staged-snapshot.js'
-import type { StateChunk, StateNeed } from '../replica/state-messages.js'
+import type { StateChunk, StateNeed } from '../replica/snapshots/state-messages.js'
 
 export interface IntactLog {
   readonly need: StateNeed

@@ -4,7 +4,7 @@ import { BalsaError } from '../base/errors.js'
 import type { ResetPoint } from '../log/identity-file.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
-import { assumedVersion } from '../replica/peer-versions.js'
+import { assumedVersion } from '../replica/peers/peer-versions.js'
 import type { Configuration, Entry, MemberId } from '../base/types.js'
 import { decodeMessage, encodeMessage } from '../wire/message-codec.js'
 import { type Call, decodeReplicaMessage, encodeReplicaMessage, isReplicaMessage } from '../wire/replica-messages.js'
@@ -24,7 +24,7 @@ import {
 import { detectRollback, loadPositions, NO_POSITION } from './peer-positions.js'
 import { FetchServer, type SalvagedMembership } from './salvage.js'
 import { StateClient } from './state-client.js'
-import { drawNonce, STATE_METHOD } from '../replica/state-messages.js'
+import { drawNonce, STATE_METHOD } from '../replica/snapshots/state-messages.js'
 
 /** The number of rounds before a peer that has responded is asked again. Each response costs the peer a scan of its log. */
 const REFRESH_ROUNDS = 8

@@ -3,7 +3,7 @@ import type { AbortSignalLike } from '../base/abort-listeners.js'
 import { BalsaError } from '../base/errors.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
-import { assumedVersion } from '../replica/peer-versions.js'
+import { assumedVersion } from '../replica/peers/peer-versions.js'
 import type { MemberId } from '../base/types.js'
 import { type CallResponse, encodeReplicaMessage, newStreamId, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
 import { tryDecode } from './messages.js'
@@ -15,7 +15,7 @@ import {
   type StateChunk,
   type StateNeed,
   type StateRequest,
-} from '../replica/state-messages.js'
+} from '../replica/snapshots/state-messages.js'
 
 const POLL_MS = 250
 const MIN_RESEND_MS = 1000

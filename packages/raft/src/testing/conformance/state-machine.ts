@@ -1,6 +1,6 @@
 import { asIndex, asTerm, type LogIndex, ZERO_INDEX } from '../../base/types.js'
 import type { AppliedCommand, StateMachine } from '../../ports/state-machine.js'
-import { type AnyStateMachine, checkDiskState, isDiskStateMachine } from '../../replica/disk-machine.js'
+import { type AnyStateMachine, checkDiskState, isDiskStateMachine } from '../../replica/apply/disk-machine.js'
 import { type ConformanceCase, demand } from './case.js'
 import { sameValue } from './same-value.js'
 

@@ -1,0 +1,77 @@
+import type { Clock } from '../../ports/clock.js'
+import type { CallOptions } from './calls.js'
+import { Line } from './line.js'
+import { hasTimedOut, HeldCall } from './pending-call.js'
+import { overloaded } from './proposals.js'
+import { type SentWrite, WriteWindow } from './write-window.js'
+
+/**
+ * Holds back an application's commands while more are in flight than the cluster completes within their deadlines. Commands begin in
+ * call order. Until a command with a deadline has been slow, each begins at once, up to `maxInFlight`.
+ */
+export class ProposalLine {
+  /** Called for each command that succeeds, with the time since its call. */
+  onResult: ((durationMs: number) => void) | null = null
+  readonly #clock: Clock
+  readonly #maxPending: number
+  readonly #window: WriteWindow
+  readonly #held: Line<HeldCall>
+  #inFlight = 0
+
+  constructor(clock: Clock, maxPending: number, maxInFlight: number = Number.MAX_SAFE_INTEGER) {
+    this.#clock = clock
+    this.#maxPending = maxPending
+    this.#window = new WriteWindow(clock, maxInFlight)
+    this.#held = new Line(clock)
+  }
+
+  /** Calls `propose` when it is the command's turn. `propose` must enforce the options that it gets. */
+  run<Result, Options extends CallOptions>(options: Options, propose: (options: Options) => Promise<Result>): Promise<Result> {
+    const madeMs = this.#clock.now()
+    const deadlineMs = Math.min(options?.timeoutMs ?? Infinity, (options?.untilMs ?? Infinity) - madeMs)
+    if (this.#inFlight + this.#held.size === 0) this.#window.reset()
+    const hasTurn = this.#held.size === 0 && this.#inFlight < this.#window.size
+    // `propose` refuses a call that has already ended, or whose deadline is not a number.
+    if (!(deadlineMs > 0) || options?.signal?.aborted === true) return propose(options)
+    if (hasTurn) return this.#begin({ madeMs, deadlineMs }, propose(options))
+    if (this.#inFlight + this.#held.size >= this.#maxPending) return Promise.reject(overloaded(`${this.#maxPending} commands are pending`))
+    return new Promise((resolve, reject) => {
+      const begin = (): void => resolve(this.#begin(call, propose({ ...options, untilMs: madeMs + deadlineMs })))
+      const call: HeldCall = new HeldCall(this.#clock, { deadlineMs, signal: options?.signal }, begin, (error) => {
+        this.#held.remove(call)
+        reject(error)
+      })
+      this.#held.add(call, null)
+    })
+  }
+
+  #begin<Result>(call: Pick<HeldCall, 'madeMs' | 'deadlineMs'>, proposed: Promise<Result>): Promise<Result> {
+    const turn = { begunMs: this.#clock.now(), deadlineMs: call.deadlineMs, responsesBefore: this.#window.responses }
+    this.#inFlight += 1
+    return proposed.then(
+      (result) => {
+        this.onResult?.(this.#clock.now() - call.madeMs)
+        this.#measure(turn, true)
+        this.#next()
+        return result
+      },
+      (error: unknown) => {
+        // A refusal or an abort says nothing about the load.
+        if (hasTimedOut(call, this.#clock.now())) this.#measure(turn, false)
+        this.#next()
+        throw error
+      },
+    )
+  }
+
+  #measure(turn: SentWrite, isServed: boolean): void {
+    this.#window.ended(turn, isServed)
+    this.#held.turnEnded(turn, isServed)
+  }
+
+  /** Frees a command's place, and begins the held commands that now fit. */
+  #next(): void {
+    this.#inFlight -= 1
+    while (this.#held.size > 0 && this.#inFlight < this.#window.size) this.#held.take()?.key.begin()
+  }
+}

@@ -1,0 +1,40 @@
+import { BalsaError, type ErrorCode } from '../../base/errors.js'
+import type { Clock } from '../../ports/clock.js'
+import type { CallOptions } from './calls.js'
+
+const FIRST_PAUSE_MS = 5
+/** The longest backoff. It also bounds how long a retrying call takes to notice an abort or a stopped replica. */
+const MAX_PAUSE_MS = 50
+
+const LEADER_CHANGES: readonly ErrorCode[] = ['NO_LEADER', 'NOT_LEADER', 'TRANSFER_IN_PROGRESS', 'SUPERSEDED']
+
+/** Whether the error is a transient refusal that ends once the cluster has a stable leader. */
+export const isLeaderChange = ({ code }: BalsaError): boolean => LEADER_CHANGES.includes(code)
+
+/** Repeats a replica call, with backoff and within one deadline. `attempt` must enforce its options, as replica calls do. */
+export async function retryCall<Value, Options extends CallOptions>(
+  clock: Clock,
+  options: Options,
+  attempt: (options: Options) => Promise<Value>,
+  shouldRetry: (error: BalsaError) => boolean = isLeaderChange,
+  startMs: number = clock.now(),
+): Promise<Value> {
+  let limited = options
+  let last: BalsaError | null = null
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    try {
+      return await attempt(limited)
+    } catch (error) {
+      if (!(error instanceof BalsaError)) throw error
+      if (error.code === 'DEADLINE' && last !== null) {
+        const hint = 'Check that a majority of the members are running and can reach each other.'
+        throw new BalsaError('DEADLINE', `the deadline passed while retrying: ${last.message}`, { hint, cause: last })
+      }
+      if (!shouldRetry(error)) throw error
+      last = error
+    }
+    const untilMs = Math.min(options.untilMs ?? Infinity, startMs + (options.timeoutMs ?? Infinity))
+    limited = { ...options, untilMs }
+    await new Promise<void>((resolve) => clock.setTimer(Math.max(1, Math.min(pauseMs, untilMs - clock.now())), resolve))
+  }
+}

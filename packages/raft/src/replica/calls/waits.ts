@@ -1,0 +1,113 @@
+import { BalsaError } from '../../base/errors.js'
+import { describeId } from '../../base/member-names.js'
+import type { Clock } from '../../ports/clock.js'
+import { type CallOptions, type CancelReason, stopped } from './calls.js'
+import type { Driver } from '../driver.js'
+
+/** A state that {@link Replica.waitFor} can wait for. */
+export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up'
+
+interface WaitHost {
+  readonly clock: Clock
+  readonly electionTimeoutMs: number
+  /** False as soon as the replica begins to close. */
+  readonly isRunning: () => boolean
+  readonly readIndex: (options: CallOptions) => Promise<unknown>
+}
+
+/** Lets callers wait for a state of the replica, until their deadline, their signal or the replica's stop. */
+export class Waits {
+  readonly #driver: Driver<unknown>
+  readonly #host: WaitHost
+
+  constructor(driver: Driver<unknown>, host: WaitHost) {
+    this.#driver = driver
+    this.#host = host
+  }
+
+  async waitFor(condition: WaitCondition, options: CallOptions): Promise<void> {
+    const { core } = this.#driver
+    switch (condition) {
+      case 'leader-known':
+        return this.until(() => core.leaderId !== null, options)
+      case 'is-leader':
+        return this.until(() => core.role === 'leader', options)
+      case 'caught-up':
+        return this.untilCaughtUp(this.#absolute(options))
+      default:
+        throw new BalsaError('INVALID', `waitFor: unknown condition "${String(condition)}"`, {
+          hint: 'Use leader-known, is-leader or caught-up.',
+        })
+    }
+  }
+
+  async untilCaughtUp(options: CallOptions): Promise<void> {
+    for (;;) {
+      await this.waitFor('leader-known', options)
+      try {
+        await this.#host.readIndex(options)
+        return
+      } catch (error) {
+        const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED', 'UNAVAILABLE'].includes(error.code)
+        if (!temporary) throw error
+        if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {
+          // A stalled member refuses the read before it looks at the deadline.
+          const ended = this.#driver.guards.refusal(options)
+          if (ended !== null) throw ended
+          // Wait on a timer. The refused read itself triggers a driver iteration, so waiting for the next iteration would spin.
+          await new Promise<void>((resolve) => void this.#host.clock.setTimer(this.#host.electionTimeoutMs / 10, resolve))
+          continue
+        }
+      }
+      // Retry after the driver's next iteration.
+      let iterations = 0
+      await this.until(() => iterations++ > 0, options)
+    }
+  }
+
+  /** Converts a timeout to a deadline that several steps can share. */
+  #absolute({ timeoutMs, ...options }: CallOptions): CallOptions {
+    if (timeoutMs === undefined) return options
+    return { ...options, untilMs: Math.min(options.untilMs ?? Infinity, this.#host.clock.now() + timeoutMs) }
+  }
+
+  /** Checks `condition` now and after each iteration of the driver. */
+  until(condition: () => boolean, options: CallOptions): Promise<void> {
+    const { guards, watchers } = this.#driver
+    if (!this.#host.isRunning()) return Promise.reject(stopped(this.#driver.stopCause))
+    if (condition()) return Promise.resolve()
+    const refusal = guards.refusal(options)
+    if (refusal !== null) return Promise.reject(refusal)
+    return new Promise((resolve, reject) => {
+      const end = (finish: () => void): void => {
+        watchers.delete(watch)
+        guard?.release()
+        finish()
+      }
+      const watch = (): void => {
+        if (!this.#driver.running) end(() => reject(stopped(this.#driver.stopCause)))
+        else if (condition()) end(resolve)
+      }
+      const guard = guards.guard(
+        {
+          cancel: (reason, cause) => end(() => reject(this.#waitError(reason, cause))),
+        },
+        options,
+      )
+      watchers.add(watch)
+    })
+  }
+
+  #waitError(reason: CancelReason, cause: unknown): BalsaError {
+    const { leaderId, configuration } = this.#driver.core
+    const why = reason === 'ABORTED' ? 'the caller aborted' : 'the time limit passed'
+    const voters = configuration.members
+      .filter(({ id }) => configuration.voters.includes(id))
+      .map(({ name, address }) => `${name} ${address}`)
+    const leader = leaderId === null ? 'no leader is known' : `member ${describeId(configuration.members, leaderId)} leads`
+    return new BalsaError(reason, `${why}: ${leader}`, {
+      ...(leaderId === null ? { hint: `More than half of these must run and reach each other: ${voters.join(', ')}.` } : {}),
+      ...(cause === undefined ? {} : { cause }),
+    })
+  }
+}

@@ -1,0 +1,67 @@
+import { hasRule } from '../../base/version-rules.js'
+import type { Message } from '../../core/messages.js'
+import { BalsaError } from '../../base/errors.js'
+import type { Transport, VersionRange } from '../../ports/transport.js'
+import type { MemberId } from '../../base/types.js'
+import { PEER_PROTOCOL } from '../../wire/handshake.js'
+import type { ConsensusCore } from '../consensus-core.js'
+
+/** The cluster versions that this member accepts, and those that its peers have announced. */
+export class PeerVersions {
+  readonly #core: ConsensusCore
+  readonly #transport: Transport
+  #range: VersionRange
+
+  constructor(core: ConsensusCore, transport: Transport, range: VersionRange) {
+    this.#core = core
+    this.#transport = transport
+    this.#range = range
+    transport.setVersions?.(range)
+  }
+
+  of(id: MemberId): number | null {
+    return id === this.#core.id ? this.#range.max : (this.#transport.peerVersion?.(id) ?? null)
+  }
+
+  /**
+   * Returns the highest version that every member supports, or null if one is unknown. A leader treats a peer's version as unknown if it
+   * has not heard from the peer since `heardSinceMs`: a connection can outlive its process, and the peer may have been downgraded.
+   */
+  supportedByAll(heardSinceMs: number): number | null {
+    const core = this.#core
+    if (core.configuration.members.length === 0 || core.peers().some((peer) => peer.lastContactMs < heardSinceMs)) return null
+    let lowest = this.#range.max
+    // Include members whose removal is not committed, because they may stay.
+    for (const { id } of [...core.configuration.members, ...core.configurationAt(core.commitIndex).members]) {
+      const version = this.of(id)
+      if (version === null) return null
+      lowest = Math.min(lowest, version)
+    }
+    return lowest
+  }
+
+  raiseMinimum(min: number): void {
+    const { max } = this.#range
+    if (!Number.isInteger(min)) throw new BalsaError('INVALID', `a cluster version must be an integer, not ${min}`)
+    if (min > max) throw versionTooHigh(min, max)
+    if (min <= this.#range.min) return
+    this.#range = { min, max }
+    this.#transport.setVersions?.(this.#range)
+  }
+}
+
+/** The cluster version to assume for a peer when sending. If the transport reports no versions, the peer is assumed to run this release. */
+export const assumedVersion = (transport: Transport, peer: MemberId): number | null =>
+  transport.peerVersion === undefined ? PEER_PROTOCOL.max : transport.peerVersion(peer)
+
+/** Clears `diskFull` in a heartbeat response if either member is limited to cluster version 1, which cannot encode it. */
+export function forPeer(message: Message, transport: Transport, ownVersion: number): Message {
+  if (message.type !== 'heartbeatResponse' || message.diskFull !== true) return message
+  const version = Math.min(ownVersion, assumedVersion(transport, message.to) ?? 1)
+  return hasRule(version, 'diskFullReports') ? message : { ...message, diskFull: false }
+}
+
+export const versionTooHigh = (version: number, max: number): BalsaError =>
+  new BalsaError('VERSION_MISMATCH', `the cluster is at version ${version}, but this member supports at most version ${max}`, {
+    hint: 'Upgrade this member, or raise its maximum cluster version.',
+  })

@@ -1,0 +1,73 @@
+import { expect, it } from 'vitest'
+import { BalsaError } from '../../base/errors.js'
+import { ManualClock } from '../../testing/memory/manual-clock.js'
+import { CopySpace } from './copy-space.js'
+import { metaOf } from '../scripted-core.test-support.js'
+
+const MIB = 1024 * 1024
+
+/** `roomBytes` is what can really be written, and `freeBytes` is what the file system reports. */
+function setUp(disk: { freeBytes: number; roomBytes: number }) {
+  const clock = new ManualClock()
+  const world = { ...disk, leastBytes: MIB, stateBytes: 60 * MIB, appliedIndex: 0, reads: 0, writes: 0, warnings: [] as string[] }
+  const warn = ({ message }: BalsaError) => void world.warnings.push(message)
+  const copies = new CopySpace({ space: world, applyLoop: world, clock, measure: async () => (world.reads++, world.stateBytes), warn })
+  const write = async () => {
+    world.writes++
+    if (world.stateBytes > world.roomBytes) throw new BalsaError('DISK_FULL', 'no space')
+    world.freeBytes -= world.stateBytes
+    return { ...metaOf(4), sizeBytes: world.stateBytes }
+  }
+  const attempt = () =>
+    copies.attempt(write).then(
+      () => 'written',
+      (error: BalsaError) => error.code,
+    )
+  const attemptFor = async (ms: number) => {
+    for (let left = ms; left > 0; left -= 10_000) {
+      world.appliedIndex++
+      expect(await attempt()).toBe('NO_SPACE')
+      clock.advance(10_000)
+    }
+  }
+  return { world, clock, copies, attempt, attemptFor }
+}
+
+it('fills the disk only once, says how much the copy needs, and writes it when that is free', async () => {
+  const { world, attempt, attemptFor } = setUp({ freeBytes: 40 * MIB, roomBytes: 40 * MIB })
+  await attemptFor(3_600_000)
+  expect(world).toMatchObject({ writes: 1, reads: 10, warnings: [expect.stringContaining('needs 61 MiB')] })
+  Object.assign(world, { freeBytes: 61 * MIB, roomBytes: 61 * MIB })
+  expect(await attempt()).toBe('written')
+})
+
+it('writes the copy once the state has shrunk', async () => {
+  const { world, attempt, attemptFor } = setUp({ freeBytes: 40 * MIB, roomBytes: 40 * MIB })
+  await attemptFor(30_000)
+  world.stateBytes = 30 * MIB
+  expect(await attempt()).toBe('written')
+})
+
+it('demands room for new writes once they have filled the disk during a transfer, but not when they have stopped', async () => {
+  const { world, clock, copies, attempt, attemptFor } = setUp({ freeBytes: 70 * MIB, roomBytes: Infinity })
+  expect(await attempt()).toBe('written')
+  copies.filled()
+  world.freeBytes = 70 * MIB
+  await attemptFor(600_000)
+  expect(world.warnings).toEqual([expect.stringContaining('needs 80 MiB')])
+  clock.advance(15_000)
+  expect(await attempt()).toBe('written')
+})
+
+it('tries ever more rarely under a quota that the report does not show', async () => {
+  const { world, clock, attempt, attemptFor } = setUp({ freeBytes: Infinity, roomBytes: 40 * MIB })
+  await attemptFor(3_600_000)
+  expect(world.writes).toBe(10)
+  world.roomBytes = Infinity
+  clock.advance(600_000)
+  expect(await attempt()).toBe('written')
+})
+
+it('writes a copy that fits although the report is too low', async () => {
+  expect(await setUp({ freeBytes: MIB, roomBytes: Infinity }).attempt()).toBe('written')
+})

@@ -1,0 +1,115 @@
+import { BalsaError } from '../../base/errors.js'
+import type { SnapshotMeta } from '../../base/types.js'
+import type { Clock } from '../../ports/clock.js'
+import { isDiskFull } from '../../space/disk-space.js'
+import type { SpaceKeeper } from '../../space/space-keeper.js'
+
+/** After a failure, the pause before the state is read again doubles between these bounds. */
+const MIN_PAUSE_MS = 30_000
+const MAX_PAUSE_MS = 600_000
+/** If nothing is applied for this long, a transfer needs no room for new writes. The quorum may be waiting for it. */
+const QUIET_MS = 15_000
+
+const MIB = 1024 * 1024
+
+interface CopyParts {
+  readonly space: Pick<SpaceKeeper, 'freeBytes' | 'leastBytes'> | undefined
+  readonly clock: Clock
+  readonly applyLoop: { readonly appliedIndex: number }
+  /** Reads a snapshot of the state without storing it, and resolves to its size. */
+  measure(): Promise<number>
+  readonly warn: (error: BalsaError) => void
+}
+
+interface Failure {
+  copyBytes: number
+  /** The room for the log that grows during the transfer. */
+  readonly marginBytes: number
+  /** Whether the reported free bytes show the shortage. Under a quota they may not. */
+  readonly isReported: boolean
+  pauseMs: number
+  atMs: number
+}
+
+/**
+ * Decides whether to write a copy of a durable state for a peer. A copy that does not fit fills the disk for a moment, and so does one that
+ * leaves too little room for the writes during its transfer. So it is written again only once it may succeed. The first attempt is always
+ * made, because the reported free bytes can be too low.
+ */
+export class CopySpace {
+  readonly #parts: CopyParts
+  /** Null unless the last attempt ran out of space. */
+  #failure: Failure | null = null
+  /** The size of the last copy, and the free space that it left. */
+  #written = { copyBytes: 0, spareBytes: 0 }
+  #applied = { index: 0, atMs: 0 }
+
+  constructor(parts: CopyParts) {
+    this.#parts = parts
+  }
+
+  /** Calls `write`, or throws NO_SPACE (refused) with the bytes that the copy needs. */
+  async attempt(write: () => Promise<SnapshotMeta>): Promise<SnapshotMeta> {
+    const previous = this.#failure
+    if (previous !== null && !(await this.#mayFit(previous))) throw noSpace(this.#neededBytes(previous))
+    const freeBytes = this.#freeBytes
+    try {
+      const meta = await write()
+      this.#failure = null
+      this.#written = { copyBytes: meta.sizeBytes, spareBytes: this.#freeBytes }
+      return meta
+    } catch (cause) {
+      if (this.#parts.space === undefined || !isDiskFull(cause)) throw cause
+      const copyBytes = await this.#parts.measure()
+      const isReported = Math.min(freeBytes, this.#freeBytes) < copyBytes + this.#parts.space.leastBytes
+      throw this.#fail({ copyBytes, marginBytes: 0, isReported }, cause)
+    }
+  }
+
+  /** Called if the disk fills while a copy is being sent. */
+  filled(): void {
+    const { copyBytes, spareBytes } = this.#written
+    if (copyBytes > 0 && spareBytes < Infinity) this.#fail({ copyBytes, marginBytes: 2 * spareBytes, isReported: true })
+  }
+
+  #fail(facts: Omit<Failure, 'pauseMs' | 'atMs'>, cause?: unknown): BalsaError {
+    const { clock, applyLoop, warn } = this.#parts
+    this.#failure = { ...facts, pauseMs: longer(this.#failure?.pauseMs ?? 0), atMs: clock.now() }
+    this.#applied = { index: applyLoop.appliedIndex, atMs: clock.now() }
+    const error = noSpace(this.#neededBytes(this.#failure), cause)
+    warn(error)
+    return error
+  }
+
+  async #mayFit(failure: Failure): Promise<boolean> {
+    const { clock, applyLoop } = this.#parts
+    const nowMs = clock.now()
+    if (applyLoop.appliedIndex !== this.#applied.index) this.#applied = { index: applyLoop.appliedIndex, atMs: nowMs }
+    const isDue = nowMs >= failure.atMs + failure.pauseMs
+    if (!failure.isReported) return isDue
+    if (isDue) {
+      failure.atMs = nowMs
+      failure.pauseMs = longer(failure.pauseMs)
+      // Deleting data is one remedy.
+      failure.copyBytes = await this.#parts.measure()
+    }
+    return this.#freeBytes >= this.#neededBytes(failure)
+  }
+
+  #neededBytes({ copyBytes, marginBytes }: Failure): number {
+    const { clock, space } = this.#parts
+    return copyBytes + Math.max(space?.leastBytes ?? 0, clock.now() - this.#applied.atMs < QUIET_MS ? marginBytes : 0)
+  }
+
+  get #freeBytes(): number {
+    return this.#parts.space?.freeBytes ?? Infinity
+  }
+}
+
+const longer = (pauseMs: number): number => Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, 2 * pauseMs))
+
+const noSpace = (bytes: number, cause?: unknown): BalsaError =>
+  new BalsaError('NO_SPACE', `cannot send the state to a peer: its copy needs ${Math.ceil(bytes / MIB)} MiB of free space on this disk`, {
+    hint: 'Free that much in the data directory, or delete data. This member keeps running, and the peer catches up afterwards.',
+    cause,
+  })
