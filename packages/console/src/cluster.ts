@@ -4,7 +4,7 @@ import { formatCount, formatDuration, listed, plural } from './format.js'
 
 export type Level = 'good' | 'warn' | 'bad'
 
-export interface Verdict {
+export interface ClusterVerdict {
   readonly level: Level
   readonly text: string
 }
@@ -23,7 +23,7 @@ const votes = ({ kind }: MemberReport): boolean => kind !== 'learner'
 const isUp = ({ status, toLeader }: MemberReport): boolean => status !== null && toLeader?.healthy !== false
 
 /** Describes the cluster's availability, and how many more members it can lose. */
-export function quorumVerdict(report: ClusterReport): Verdict {
+export function quorumVerdict(report: ClusterReport): ClusterVerdict {
   const voters = report.members.filter(votes)
   const down = voters.filter((member) => !isUp(member))
   const needed = Math.floor(voters.length / 2) + 1
@@ -47,7 +47,7 @@ const SENDING = {
   snapshot: 'receiving a snapshot',
 } as const
 
-export function healthOf(member: MemberReport, report: ClusterReport): Verdict {
+export function healthOf(member: MemberReport, report: ClusterReport): ClusterVerdict {
   const { status, error, toLeader, id } = member
   if (status === null) {
     const text = `does not respond: ${error ?? 'no reason'}`
@@ -105,5 +105,5 @@ export function alarmTexts({ alarms, divergence }: ClusterReport): readonly stri
   return divergence === null ? texts : [...texts, `This member reports: ${divergence}.`]
 }
 
-export const summaryOf = (verdict: Verdict, alarms: readonly string[]): string =>
+export const summaryOf = (verdict: ClusterVerdict, alarms: readonly string[]): string =>
   alarms.length === 0 ? verdict.text : `${verdict.text} ${plural(alarms.length, 'alarm')}.`

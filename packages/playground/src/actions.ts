@@ -31,12 +31,12 @@ export interface TimedAction {
 export const LIMITS = { runMs: 120_000, actions: 200, keyLength: 8, valueLength: 16, memberId: 9, pendingCalls: 8 } as const
 
 /** Input that the playground does not accept. The message is for the user, and the run is unchanged. */
-export class Refusal extends Error {}
+export class ActionRefusal extends Error {}
 
 export function checkCall({ key, value }: CallAction): void {
-  if (key.length < 1 || key.length > LIMITS.keyLength) throw new Refusal(`A key has 1 to ${LIMITS.keyLength} characters.`)
-  if (value.length > LIMITS.valueLength) throw new Refusal(`A value has at most ${LIMITS.valueLength} characters.`)
-  if ([key, value].some((text) => /[\p{Cc}\p{Cs}\uFEFF]/u.test(text))) throw new Refusal('Keys and values must be printable text.')
+  if (key.length < 1 || key.length > LIMITS.keyLength) throw new ActionRefusal(`A key has 1 to ${LIMITS.keyLength} characters.`)
+  if (value.length > LIMITS.valueLength) throw new ActionRefusal(`A value has at most ${LIMITS.valueLength} characters.`)
+  if ([key, value].some((text) => /[\p{Cc}\p{Cs}\uFEFF]/u.test(text))) throw new ActionRefusal('Keys and values must be printable text.')
 }
 
 export function areConnected(groups: readonly string[], one: number | string, other: number | string): boolean {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { LIMITS, Refusal } from './actions.js'
+import { LIMITS, ActionRefusal } from './actions.js'
 import { append, get, on, partition, put } from './lessons/script.js'
 import { formatLink, MAX_LINK_LENGTH, parseLink, startOf } from './link.js'
 
@@ -33,6 +33,6 @@ it.each([
   ['more than 200 actions', `scenario=free&do=${'1,add;'.repeat(200)}1,add`],
   ['longer than', 'x'.repeat(MAX_LINK_LENGTH + 1)],
 ])('refuses an invalid link with a message that contains: %s', (reason, fragment) => {
-  expect(() => parseLink(fragment)).toThrow(Refusal)
+  expect(() => parseLink(fragment)).toThrow(ActionRefusal)
   expect(() => parseLink(fragment)).toThrow(reason)
 })

@@ -1,10 +1,10 @@
 /** The messages between the page and its worker, and the data that the build embeds in the page. Times are virtual. */
 import type { Role } from '@balsa/raft'
 import type { Action, ClientName, MemberActionType } from './actions.js'
-import type { Link } from './link.js'
+import type { SharedLink } from './link.js'
 
 export type Command =
-  | { readonly type: 'open'; readonly link: Link }
+  | { readonly type: 'open'; readonly link: SharedLink }
   /** Both commands move the run to `toMs`, but `play` stops early when a stage ends or the checker finds a violation. */
   | { readonly type: 'seek' | 'play'; readonly toMs: number }
   | { readonly type: 'step' | 'back' | 'finishStage' | 'previousStage' | 'show' }
@@ -24,7 +24,7 @@ export interface Response {
 
 /** Everything that the page shows of one moment. */
 export interface Frame {
-  readonly link: Link
+  readonly link: SharedLink
   readonly startMs: number
   /** The latest time that this run has reached, even if it was rewound since. */
   readonly reachedMs: number

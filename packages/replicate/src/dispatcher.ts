@@ -4,7 +4,7 @@
  * `SessionProposer` retries.
  *
  *   peer call  [encoded session commands, the `Precaution` of each, `ProgramId`, whether to run them even on a follower]
- *   response   for each call, null once the runner has applied it, or [code, message, `Verdict`]
+ *   response   for each call, null once the runner has applied it, or [code, message, `CommandVerdict`]
  *
  * Release 0.3.0 uses a different method, whose request is only the array of commands.
  */
@@ -23,7 +23,7 @@ import {
   type SessionCommand,
   type SessionOutcome,
 } from '@balsa/raft/internal'
-import { type Executor, proposeCall, type Request, type Verdict } from './executor.js'
+import { type Executor, proposeCall, type Request, type CommandVerdict } from './executor.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'
 import { adoptError, type CommandResult } from './results.js'
 import type { ProgramId, Routing } from './routing.js'
@@ -31,7 +31,7 @@ import { type Precaution, type Delivery, Suspects } from './suspects.js'
 
 type Outcome = Proposed<SessionOutcome<CommandResult>>
 type Message = readonly [Uint8Array[], precautions?: (Precaution | undefined)[], program?: ProgramId, isPinned?: boolean]
-type Response = readonly (readonly [ErrorCode, string, (Verdict | undefined)?] | null)[]
+type Response = readonly (readonly [ErrorCode, string, (CommandVerdict | undefined)?] | null)[]
 
 interface Attempt extends Request {
   stage: 'queued' | 'sent'

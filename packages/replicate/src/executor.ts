@@ -30,7 +30,7 @@ import type { Precaution } from './suspects.js'
  * - `interrupted`: the command exceeded its time limit there.
  * - `withheld`: the caller asked only for a stored result (`lookup` in suspects.ts), and there is none.
  */
-export type Verdict = 'unfit' | 'interrupted' | 'withheld'
+export type CommandVerdict = 'unfit' | 'interrupted' | 'withheld'
 
 export interface Request {
   readonly call: SessionCommand
@@ -40,7 +40,7 @@ export interface Request {
   readonly origin: MemberId
   readonly precaution?: Precaution | undefined
   /** Why the call was not run. Set before `done` is called with a refusal. */
-  verdict?: Verdict
+  verdict?: CommandVerdict
   /** Whether the call must run on this member, even if it is not the leader. */
   isPinned?: boolean
   /** True for a call from a member of release 0.3.0. That release does not retry in order, so its calls skip the order check. */
@@ -345,7 +345,7 @@ export function proposeCall({ replica }: MemberContext, request: Request): void 
   )
 }
 
-function decline(request: Request, verdict: Verdict, message: string): void {
+function decline(request: Request, verdict: CommandVerdict, message: string): void {
   request.verdict = verdict
   refuse(request, new BalsaError('NO_LEADER', message))
 }

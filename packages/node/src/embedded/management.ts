@@ -7,7 +7,7 @@ import { invariant } from '@balsa/raft/internal'
 import type { Member as ServerMember } from '@balsa/server'
 import type { StoreStatus } from './management-types.js'
 import type { BackupRequest } from './membership-calls.js'
-import { type Call, type MembershipAdmin, type MembershipRequest, manageMembership } from './membership-requests.js'
+import { type MembershipCall, type MembershipAdmin, type MembershipRequest, manageMembership } from './membership-requests.js'
 import { saveBackup } from './save-backup.js'
 
 type Member = Pick<ServerMember, 'service' | 'store' | 'readiness' | 'status' | 'isConnected' | 'metrics'>
@@ -16,11 +16,15 @@ const RETRY_DELAY_MS = 50
 /** The standard series of a process. The application's own metrics library has them too, and Prometheus refuses duplicates. */
 const PROCESS_SERIES = /^(?:# \w+ )?process_.*\n/gm
 
-const admin = (member: Member, request: AdminRequest, { timeoutMs }: Call): Promise<AdminAnswer> =>
+const admin = (member: Member, request: AdminRequest, { timeoutMs }: MembershipCall): Promise<AdminAnswer> =>
   member.service.admin(request, { untilMs: performance.now() + timeoutMs })
 
 /** Applies a membership change. Retries while an earlier one, such as an automatic promotion, is pending. */
-async function changeMembership(member: Member, changes: readonly MembershipChange[], { timeoutMs, force = false }: Call): Promise<void> {
+async function changeMembership(
+  member: Member,
+  changes: readonly MembershipChange[],
+  { timeoutMs, force = false }: MembershipCall,
+): Promise<void> {
   const untilMs = performance.now() + timeoutMs
   for (;;) {
     try {
@@ -35,7 +39,7 @@ async function changeMembership(member: Member, changes: readonly MembershipChan
   }
 }
 
-async function members(member: Member, call: Call): Promise<readonly MemberDetail[]> {
+async function members(member: Member, call: MembershipCall): Promise<readonly MemberDetail[]> {
   const answer = await admin(member, { type: 'members' }, call)
   invariant(answer.type === 'members', 'the leader responds with the member list')
   return answer.view.members
@@ -50,8 +54,8 @@ const adminOf = (member: Member): MembershipAdmin => ({
 export type ManagementRequest =
   | MembershipRequest
   | BackupRequest
-  | (Call & { readonly type: 'status' })
-  | (Call & { readonly type: 'metrics' })
+  | (MembershipCall & { readonly type: 'status' })
+  | (MembershipCall & { readonly type: 'metrics' })
 
 function status(member: Member): StoreStatus {
   const own = member.status()

@@ -5,15 +5,20 @@ import type { MemberDetail } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { checkOptions, type OptionKind } from '@balsa/raft/internal'
 import type { ManagementOptions, MembershipCalls } from './management-types.js'
-import type { Call, MembershipRequest } from './membership-requests.js'
+import type { MembershipCall, MembershipRequest } from './membership-requests.js'
 
-export interface BackupRequest extends Call {
+export interface BackupRequest extends MembershipCall {
   readonly type: 'backup'
   readonly path: string
   readonly stale: boolean
 }
 
-function readCall(name: string, options: ManagementOptions, defaultMs: number, kinds: Readonly<Record<string, OptionKind>> = {}): Call {
+function readCall(
+  name: string,
+  options: ManagementOptions,
+  defaultMs: number,
+  kinds: Readonly<Record<string, OptionKind>> = {},
+): MembershipCall {
   checkOptions(name, options, { deadlineMs: 'number', ...kinds })
   const { deadlineMs = defaultMs } = options
   if (deadlineMs <= 0) throw new BalsaError('INVALID', `${name}: deadlineMs must be greater than 0, not ${deadlineMs}`)

@@ -2,13 +2,13 @@
 import type { MemberDetail } from '@balsa/kv'
 import { asMemberId, BalsaError, type MemberId, type MembershipChange } from '@balsa/raft'
 
-export interface Call {
+export interface MembershipCall {
   readonly timeoutMs: number
   readonly force?: boolean | undefined
 }
 
 /** A membership call as plain data, so that it can be sent to a worker thread. */
-export type MembershipRequest = Call &
+export type MembershipRequest = MembershipCall &
   (
     | { readonly type: 'members' }
     | { readonly type: 'add'; readonly name: string; readonly address: string; readonly learner: boolean }
@@ -19,15 +19,19 @@ export type MembershipRequest = Call &
 
 /** Sends membership requests to the leader. */
 export interface MembershipAdmin {
-  members(call: Call): Promise<readonly MemberDetail[]>
-  change(changes: readonly MembershipChange[], call: Call): Promise<void>
-  transfer(target: MemberId | null, call: Call): Promise<void>
+  members(call: MembershipCall): Promise<readonly MemberDetail[]>
+  change(changes: readonly MembershipChange[], call: MembershipCall): Promise<void>
+  transfer(target: MemberId | null, call: MembershipCall): Promise<void>
 }
 
 /** ID 0 asks the cluster to assign an unused ID, so a removed member's name can be used again. */
 const NEW_ID = asMemberId(0)
 
-async function find(admin: MembershipAdmin, name: string, call: Call): Promise<{ readonly id: MemberId; readonly address: string }> {
+async function find(
+  admin: MembershipAdmin,
+  name: string,
+  call: MembershipCall,
+): Promise<{ readonly id: MemberId; readonly address: string }> {
   const all = await admin.members(call)
   const found = all.findLast((candidate) => candidate.name === name)
   if (found !== undefined) return { id: asMemberId(found.id), address: found.address }

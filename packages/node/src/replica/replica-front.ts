@@ -12,7 +12,7 @@ import {
 } from '@balsa/raft/internal'
 import { drawId, memberIdOf } from '@balsa/server/internal'
 import { memberDetails } from '@balsa/service/internal'
-import type { Call, MembershipAdmin } from '../embedded/membership-requests.js'
+import type { MembershipCall, MembershipAdmin } from '../embedded/membership-requests.js'
 
 interface Ports {
   readonly clock: Clock
@@ -46,7 +46,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     })
   }
 
-  members({ timeoutMs }: Call): Promise<readonly MemberDetail[]> {
+  members({ timeoutMs }: MembershipCall): Promise<readonly MemberDetail[]> {
     const shouldRetry = ({ code, family }: BalsaError): boolean => TRANSIENT.has(code) || family === 'unknown'
     return retryCall(this.#ports.clock, { timeoutMs }, (options) => this.#members(null, options), shouldRetry)
   }
@@ -55,7 +55,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     return this.change(changes, { timeoutMs })
   }
 
-  async change(changes: readonly MembershipChange[], { timeoutMs, force = false }: Call): Promise<void> {
+  async change(changes: readonly MembershipChange[], { timeoutMs, force = false }: MembershipCall): Promise<void> {
     const { replica } = this
     const untilMs = this.#ports.clock.now() + timeoutMs
     await replica.waitFor('caught-up', { untilMs })
@@ -72,7 +72,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     if (!leaves) await this.#refresh(untilMs)
   }
 
-  async transfer(target: MemberId | null, { timeoutMs }: Call): Promise<void> {
+  async transfer(target: MemberId | null, { timeoutMs }: MembershipCall): Promise<void> {
     const untilMs = this.#ports.clock.now() + timeoutMs
     await retryCall(this.#ports.clock, { untilMs }, (options) => this.#transfer(target, options))
     await this.#refresh(untilMs)

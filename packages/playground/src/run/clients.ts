@@ -3,7 +3,7 @@ import { Client } from '@balsa/client'
 import { BalsaError, crc32 } from '@balsa/raft'
 import { checkHistory, type Operation, type RegisterInput, registerModel, type RegisterOutput } from '@balsa/sim/checker'
 import { MemberClock, type SimStreams } from '@balsa/sim/internal'
-import { type CallAction, checkCall, type ClientName, CLIENTS, LIMITS, Refusal } from '../actions.js'
+import { type CallAction, checkCall, type ClientName, CLIENTS, LIMITS, ActionRefusal } from '../actions.js'
 import type { CallView } from '../protocol.js'
 import type { CheckedWorld } from './checker.js'
 import { describeCall, textOf } from './describe.js'
@@ -56,7 +56,7 @@ export class Clients {
   call(action: CallAction): void {
     checkCall(action)
     if (this.calls.filter(({ outcome }) => outcome === 'pending').length >= LIMITS.pendingCalls)
-      throw new Refusal(`${LIMITS.pendingCalls} calls are pending. Play on until one of them ends.`)
+      throw new ActionRefusal(`${LIMITS.pendingCalls} calls are pending. Play on until one of them ends.`)
     const { type, client, key, value } = action
     const call: Call = {
       view: { client, text: describeCall(type, key, value), outcome: 'pending', result: 'pending' },

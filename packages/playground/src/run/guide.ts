@@ -1,5 +1,5 @@
 /** Runs a scenario's script: it performs actions and waits for conditions, and the cluster decides everything else. */
-import { Refusal } from '../actions.js'
+import { ActionRefusal } from '../actions.js'
 import type { Stage } from '../lessons/script.js'
 import type { GuideView } from '../protocol.js'
 import type { Cluster } from './cluster.js'
@@ -37,7 +37,7 @@ export class Guide implements GuideView {
     try {
       if (this.state === 'running') await this.#continueStage()
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error
+      if (!(error instanceof ActionRefusal)) throw error
       this.leave()
     }
   }

@@ -2,7 +2,7 @@
 import type { MembershipChange } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
 import { memberOf, type SimMember } from '@balsa/sim/internal'
-import { type Action, describeGroup, LIMITS, MEMBER_ACTIONS, type MemberActionType, Refusal } from '../actions.js'
+import { type Action, describeGroup, LIMITS, MEMBER_ACTIONS, type MemberActionType, ActionRefusal } from '../actions.js'
 import type { Cluster } from './cluster.js'
 
 interface MemberAction {
@@ -114,7 +114,7 @@ export async function perform(cluster: Cluster, action: Action): Promise<void> {
   } else {
     const member = cluster.world.find(action.member)
     if (member === undefined || !ACTIONS[action.type].isPossible(member, cluster))
-      throw new Refusal(`The action "${action.type}" is not possible for m${action.member} at ${cluster.world.nowMs} ms.`)
+      throw new ActionRefusal(`The action "${action.type}" is not possible for m${action.member} at ${cluster.world.nowMs} ms.`)
     say('major', ACTIONS[action.type].perform(member, cluster))
   }
   await cluster.settle()
@@ -136,7 +136,7 @@ function addMember(cluster: Cluster): string {
   // Reuse a member that an earlier attempt created but the cluster refused to add.
   const waiting = world.members.find((member) => !isListed(member, cluster) && !isRemoved(member, cluster))
   const id = waiting?.id ?? world.members.length + 1
-  if (id > LIMITS.memberId) throw new Refusal(`A run has at most ${LIMITS.memberId} members, including removed ones.`)
+  if (id > LIMITS.memberId) throw new ActionRefusal(`A run has at most ${LIMITS.memberId} members, including removed ones.`)
   const sentence = changeMembership(cluster, { type: 'add', member: memberOf(id), promote: true, witness: false }, `add m${id}`)
   const member = waiting ?? world.join(false)
   member.start()
@@ -146,7 +146,7 @@ function addMember(cluster: Cluster): string {
 function changeMembership({ leader, world, say }: Cluster, change: MembershipChange, what: string): string {
   const member = world.find(leader?.id ?? 0)
   if (member === undefined || !isActive(member))
-    throw new Refusal('A membership change needs a running leader. Play on until there is one.')
+    throw new ActionRefusal('A membership change needs a running leader. Play on until there is one.')
   member.life?.changeMembership?.([change], { timeoutMs: CHANGE_TIMEOUT_MS }).then(
     () => say('major', `The change to ${what} is committed.`),
     (error: unknown) => say('major', `The change to ${what} fails: ${messageOf(error)}.`),

@@ -1,12 +1,12 @@
 import { exactSettle, type Settle } from '@balsa/sim/internal'
 import { expect } from 'vitest'
 import type { Action } from '../actions.js'
-import type { Link } from '../link.js'
+import type { SharedLink } from '../link.js'
 import type { Command, Frame } from '../protocol.js'
 import { Player } from './player.js'
 
 /** Opens a link in a new player. Except for `attempt`, each call expects its command to be accepted. */
-export async function open(link: Link) {
+export async function open(link: SharedLink) {
   const player = new Player(exactSettle(globalThis) as Settle)
   const attempt = (command: Command) => player.handle({ command, withHeartbeats: false })
   const send = async (command: Command): Promise<Frame> => {

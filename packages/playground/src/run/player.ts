@@ -1,8 +1,8 @@
 /** Executes the page's commands, one at a time, and responds to each with the frame to show. */
 import { messageOf } from '@balsa/raft/internal'
 import type { Settle } from '@balsa/sim/internal'
-import { LIMITS, Refusal } from '../actions.js'
-import type { Link } from '../link.js'
+import { LIMITS, ActionRefusal } from '../actions.js'
+import type { SharedLink } from '../link.js'
 import type { Command, Frame, Request, Response, RunEvent } from '../protocol.js'
 import { memberViews } from './member-views.js'
 import { Run } from './run.js'
@@ -29,17 +29,18 @@ export class Player {
       if (command.type === 'open') await this.#open(command.link)
       else if (this.#run !== null) await this.#execute(this.#run, command)
     } catch (error) {
-      problem = error instanceof Refusal ? error.message : `The simulation cannot continue: ${messageOf(error)}. Rewind, or start again.`
+      problem =
+        error instanceof ActionRefusal ? error.message : `The simulation cannot continue: ${messageOf(error)}. Rewind, or start again.`
     }
     return { frame: this.#run === null ? null : this.#frame(this.#run), problem }
   }
 
-  async #open(link: Link): Promise<void> {
+  async #open(link: SharedLink): Promise<void> {
     this.#run = null
     this.#run = await Run.open(link, this.#settle)
     this.#reachedMs = link.actions.at(-1)?.atMs ?? 0
     if (link.check !== null && link.check !== this.#run.link.check)
-      throw new Refusal('This run differs from the one that was shared. The link was edited, or comes from another version of Balsa.')
+      throw new ActionRefusal('This run differs from the one that was shared. The link was edited, or comes from another version of Balsa.')
   }
 
   async #execute(run: Run, command: Exclude<Command, { type: 'open' }>): Promise<void> {
@@ -47,7 +48,7 @@ export class Player {
     const { events, world } = run.cluster
     const [seenEvents, seenFindings] = [events.length, world.findings.length]
     if (nowMs === LIMITS.runMs && (command.type === 'play' || command.type === 'step'))
-      throw new Refusal(`A run ends after ${LIMITS.runMs / 1000} seconds of cluster time. Rewind, or start again.`)
+      throw new ActionRefusal(`A run ends after ${LIMITS.runMs / 1000} seconds of cluster time. Rewind, or start again.`)
     switch (command.type) {
       case 'seek':
         return this.#seek(run, command.toMs)

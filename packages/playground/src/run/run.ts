@@ -1,8 +1,8 @@
 /** One execution of a link. It moves only forwards; to rewind, the player replays the link in a new Run. */
 import type { Settle } from '@balsa/sim/internal'
-import { type Action, LIMITS, Refusal, type TimedAction } from '../actions.js'
+import { type Action, LIMITS, ActionRefusal, type TimedAction } from '../actions.js'
 import { SCENARIOS } from '../lessons/scenarios.js'
-import type { Link } from '../link.js'
+import type { SharedLink } from '../link.js'
 import { Cluster } from './cluster.js'
 import { Guide } from './guide.js'
 import { perform } from './perform.js'
@@ -10,11 +10,11 @@ import { perform } from './perform.js'
 export class Run {
   readonly cluster: Cluster
   readonly guide: Guide
-  readonly #origin: Link
+  readonly #origin: SharedLink
   #actions: readonly TimedAction[]
   #performed = 0
 
-  private constructor(link: Link, settle: Settle) {
+  private constructor(link: SharedLink, settle: Settle) {
     const { core, stages } = SCENARIOS[link.scenario]
     this.cluster = new Cluster(link.seed, core, settle)
     this.guide = new Guide(stages, this.cluster)
@@ -23,7 +23,7 @@ export class Run {
   }
 
   /** Runs the scenario's introduction, then continues to the link's time. Throws a Refusal if an action of the link is not possible. */
-  static async open(link: Link, settle: Settle): Promise<Run> {
+  static async open(link: SharedLink, settle: Settle): Promise<Run> {
     const run = new Run(link, settle)
     await run.advance(LIMITS.runMs, () => run.guide.state !== 'running')
     await run.advance(link.atMs)
@@ -34,7 +34,7 @@ export class Run {
     return this.cluster.world.nowMs
   }
 
-  get link(): Link {
+  get link(): SharedLink {
     return { ...this.#origin, atMs: this.nowMs, actions: this.#actions, check: this.cluster.world.trace.hash }
   }
 
@@ -49,7 +49,7 @@ export class Run {
 
   /** Performs and records a user's action. After a rewind, this discards the recorded actions that came later. */
   async act(action: Action): Promise<void> {
-    if (this.#performed >= LIMITS.actions) throw new Refusal(`A run has at most ${LIMITS.actions} actions. Rewind, or start again.`)
+    if (this.#performed >= LIMITS.actions) throw new ActionRefusal(`A run has at most ${LIMITS.actions} actions. Rewind, or start again.`)
     await perform(this.cluster, action)
     this.guide.leave()
     this.#actions = [...this.#actions.slice(0, this.#performed++), { atMs: this.nowMs, action }]

@@ -1,6 +1,6 @@
 /** The network as the user sees it: partitions, and messages in flight that can be dropped. */
 import type { SimStreams, World } from '@balsa/sim/internal'
-import { areConnected, CLIENTS, LIMITS, Refusal } from '../actions.js'
+import { areConnected, CLIENTS, LIMITS, ActionRefusal } from '../actions.js'
 import type { MessageView } from '../protocol.js'
 import { describeMessage } from './describe.js'
 
@@ -52,7 +52,7 @@ export class Traffic {
 
   drop(id: number): MessageView {
     const message = this.messages.find((each) => each.id === id)
-    if (message === undefined) throw new Refusal('That message is not in flight.')
+    if (message === undefined) throw new ActionRefusal('That message is not in flight.')
     this.#flights.find((flight) => flight.id === id)?.drop?.()
     this.#flights = this.#flights.filter((flight) => flight.id !== id)
     return message

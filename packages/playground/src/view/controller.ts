@@ -1,7 +1,7 @@
 /** The state of the page: the current frame, playback, the selection and the URL. */
-import { type Action, Refusal } from '../actions.js'
+import { type Action, ActionRefusal } from '../actions.js'
 import type { Reference } from '../lessons/script.js'
-import { formatLink, type Link, parseLink, startOf } from '../link.js'
+import { formatLink, type SharedLink, parseLink, startOf } from '../link.js'
 import type { Command, Frame, PageData, Request, Response } from '../protocol.js'
 import { WorkerClient } from './worker-client.js'
 
@@ -56,13 +56,13 @@ export class Controller {
     try {
       this.#open(location.hash === '' ? FIRST_PAGE : parseLink(location.hash.slice(1)), null)
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error
+      if (!(error instanceof ActionRefusal)) throw error
       this.#refuseLink(error.message)
     }
   }
 
   /** Opens another run, and adds a history entry so that the browser's Back button returns to the current run. */
-  navigate(link: Link): void {
+  navigate(link: SharedLink): void {
     this.#saveLocation()
     history.pushState(null, '', `#${formatLink(link)}`)
     this.#open(link, null)
@@ -72,7 +72,7 @@ export class Controller {
     this.#open(FIRST_PAGE, `This link cannot be opened. ${reason}`)
   }
 
-  #open(link: Link, problem: string | null): void {
+  #open(link: SharedLink, problem: string | null): void {
     this.#worker?.close()
     this.#worker = new WorkerClient(this.data, link.rule, (response, request) => this.#receive(response, request))
     this.isPlaying = false

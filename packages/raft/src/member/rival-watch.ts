@@ -5,7 +5,7 @@ import type { Peer } from './bootstrap-decision.js'
 import { growthChanges } from './growth.js'
 import type { Discovery, MemberPorts } from './options.js'
 import { recordRivals, rivalError } from './rival-record.js'
-import { isLastVoter, isProvisional, verdictOf, peersToProbe, type OwnCluster, type Verdict } from './rivals.js'
+import { isLastVoter, isProvisional, verdictOf, peersToProbe, type OwnCluster, type RivalVerdict } from './rivals.js'
 
 const INTERVAL_MS = 1000
 /** A peer that connected from another cluster stops this member after this many failed probes. One could be just a port reopening. */
@@ -21,7 +21,7 @@ export class RivalWatch {
   /** The names of the peers that responded to their last probe. */
   #responding: readonly string[] = []
   #timer: Timer | null = null
-  #onVerdict: ((verdict: Verdict) => void) | null = null
+  #onVerdict: ((verdict: RivalVerdict) => void) | null = null
 
   constructor(ports: Ports, ownCluster: () => OwnCluster) {
     this.#ports = ports
@@ -39,7 +39,7 @@ export class RivalWatch {
   }
 
   /** Starts probing. Calls `onVerdict` at most once. */
-  start(onVerdict: (verdict: Verdict) => void): void {
+  start(onVerdict: (verdict: RivalVerdict) => void): void {
     this.#onVerdict = onVerdict
     this.#schedule(INTERVAL_MS)
   }
@@ -63,7 +63,7 @@ export class RivalWatch {
     if (this.#timer !== null) this.#schedule(0)
   }
 
-  async check(): Promise<Verdict | null> {
+  async check(): Promise<RivalVerdict | null> {
     const ports = this.#ports
     const callers = new Map(this.#callers)
     const peers = await probe(ports, this.#ownCluster())
@@ -87,7 +87,7 @@ export class RivalWatch {
     })
   }
 
-  #checked(verdict: Verdict | null): void {
+  #checked(verdict: RivalVerdict | null): void {
     if (this.#onVerdict === null) return
     if (verdict === null) this.#schedule(INTERVAL_MS)
     else this.#onVerdict(verdict)

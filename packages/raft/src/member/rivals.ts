@@ -28,7 +28,7 @@ export interface OwnCluster {
   hasMet(id: MemberId): boolean
 }
 
-export type Verdict =
+export type RivalVerdict =
   /** `peers` are the listed members that are known to be in the other cluster. */
   | { readonly type: 'rival'; readonly peers: readonly ListedPeer[] }
   /** This member has seen no election yet, and the cluster of `peer` expects it to join under `id`. */
@@ -79,7 +79,7 @@ function entryIn({ name, discovery: { addresses, sameAddress = Object.is } }: Ri
   return view.members.findLast((member) => member.name === name && addresses.some((own) => sameAddress(own, member.address)))
 }
 
-export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: readonly Peer[]): Verdict | null {
+export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: readonly Peer[]): RivalVerdict | null {
   const { configuration } = ownCluster
   const others = peers.flatMap(({ state, ...peer }) =>
     state?.type === 'running' && isOtherCluster(ports, configuration, state) ? [{ ...peer, state }] : [],
@@ -104,7 +104,7 @@ export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: read
   return rivalVerdict(ports, isProvisional(ports, configuration) ? expecting : inviting.filter(({ state }) => state.yields !== true))
 }
 
-function rivalVerdict({ discovery }: RivalPorts, rivals: readonly Running[]): Verdict | null {
+function rivalVerdict({ discovery }: RivalPorts, rivals: readonly Running[]): RivalVerdict | null {
   if (rivals.length === 0) return null
   const met = rivals.flatMap(({ state }) => state.members.filter((member) => member.met === true))
   const isRival = ({ name, address }: ListedPeer): boolean =>

@@ -28,7 +28,7 @@ import { grantReplacements } from './replacement-grant.js'
 import { ReplacementRequest } from './replacement-request.js'
 import { recordRivals, rivalError } from './rival-record.js'
 import { RivalWatch } from './rival-watch.js'
-import type { Verdict } from './rivals.js'
+import type { RivalVerdict } from './rivals.js'
 import type { StorageHealth } from './storage-health.js'
 import { logTransfers } from './transfer-log.js'
 import { isGone, watchDirectory, watchRemoval } from './watches.js'
@@ -218,7 +218,7 @@ export class MemberRun implements RunContext {
     })
   }
 
-  #errorFor(verdict: Verdict): BalsaError {
+  #errorFor(verdict: RivalVerdict): BalsaError {
     const ports = this.#ports
     if (verdict.type === 'invited')
       return new InvitedError(this.#subject, describePeer(verdict.peer), verdict.id === ports.identity.memberId)

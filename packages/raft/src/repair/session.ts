@@ -7,7 +7,7 @@ import type { Transport } from '../ports/transport.js'
 import { assumedVersion } from '../replica/peers/peer-versions.js'
 import type { Configuration, Entry, MemberId } from '../base/types.js'
 import { decodeMessage, encodeMessage } from '../wire/message-codec.js'
-import { type Call, decodeReplicaMessage, encodeReplicaMessage, isReplicaMessage } from '../wire/replica-messages.js'
+import { type PeerCallMessage, decodeReplicaMessage, encodeReplicaMessage, isReplicaMessage } from '../wire/replica-messages.js'
 import { Fence } from './fence.js'
 import type { MemberFiles } from './files.js'
 import {
@@ -126,7 +126,7 @@ export class RepairSession {
     }
   }
 
-  #refuse(peer: MemberId, { method, stream, sequence }: Call): void {
+  #refuse(peer: MemberId, { method, stream, sequence }: PeerCallMessage): void {
     if (method !== STATE_METHOD) return
     const response = new BalsaError('UNAVAILABLE', 'cannot send the state: this member is being repaired')
     this.#transport.send(peer, 'control', encodeReplicaMessage({ type: 'callResponse', stream, sequence, response }), REPAIR_VERSION)

@@ -39,7 +39,7 @@ export interface ForwardResponse {
   readonly outcomes: readonly { readonly sequence: number; readonly outcome: ForwardOutcome }[]
 }
 
-export interface Call {
+export interface PeerCallMessage {
   readonly type: 'call'
   /** If present, only the process that led this term may run the call. */
   readonly term?: Term
@@ -56,7 +56,7 @@ export interface CallResponse {
   readonly response: Uint8Array | BalsaError
 }
 
-export type ReplicaMessage = Forward | ForwardResponse | Call | CallResponse
+export type ReplicaMessage = Forward | ForwardResponse | PeerCallMessage | CallResponse
 
 const FIRST_TYPE_CODE = 64
 /** The message types, in the order of their wire codes. Only ever append to this list. */
@@ -143,7 +143,7 @@ function readMessage(reader: ByteReader): ReplicaMessage {
   return { type, term, stream, outcomes: readList(reader, readOutcome) }
 }
 
-const readCall = (reader: ByteReader): Call => ({
+const readCall = (reader: ByteReader): PeerCallMessage => ({
   type: 'call',
   stream: reader.varint('stream'),
   sequence: reader.varint('sequence'),

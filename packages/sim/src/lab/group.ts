@@ -10,7 +10,7 @@ import {
   type SnapshotPolicy,
   type StateMachine,
 } from '@balsa/raft'
-import type { LabNetwork, Link, RpcServer } from './network.js'
+import type { LabNetwork, LabLink, RpcServer } from './network.js'
 import { LabTransport } from './peer-transport.js'
 import { LabStorage, Persister } from './persister.js'
 import { LabFailure } from './virtual-time.js'
@@ -45,7 +45,7 @@ export interface GroupServer<Result, Query, Answer> {
   /** Null while it is down. */
   replica: Replica<Result, Query, Answer> | null
   persister: Persister
-  links: Map<number, Link>
+  links: Map<number, LabLink>
 }
 
 /** The servers of one test and their links, following the course's rules. */
@@ -192,6 +192,6 @@ export class Group<Result, Query, Answer> {
   }
 }
 
-function setEnabled(link: Link | undefined, enabled: boolean): void {
+function setEnabled(link: LabLink | undefined, enabled: boolean): void {
   if (link !== undefined) link.enabled = enabled
 }

@@ -7,7 +7,7 @@ import { FIRST_CLIENT, Group, type GroupServer } from './group.js'
 import { History } from './history.js'
 import { kvServer } from './kv-server.js'
 import { LabBackend } from './lab-backend.js'
-import type { Link } from './network.js'
+import type { LabLink } from './network.js'
 import { KV_PROFILE } from './profile.js'
 import { check, type Lab } from './scenario.js'
 import { LabFailure } from './virtual-time.js'
@@ -85,11 +85,11 @@ export class KvTest {
   #client(servers: readonly KvServer[]): {
     readonly store: SessionStore
     readonly process: number
-    readonly links: ReadonlyMap<string, Link>
+    readonly links: ReadonlyMap<string, LabLink>
   } {
     const { lab } = this
     const process = FIRST_CLIENT + this.#stores.length
-    const links = new Map<string, Link>()
+    const links = new Map<string, LabLink>()
     for (const server of this.group.servers) {
       const link = lab.network.link(process, server.id)
       link.enabled = servers.includes(server)
@@ -139,6 +139,6 @@ export class KvTest {
   }
 }
 
-function enable(links: ReadonlyMap<string, Link>): void {
+function enable(links: ReadonlyMap<string, LabLink>): void {
   for (const link of links.values()) link.enabled = true
 }

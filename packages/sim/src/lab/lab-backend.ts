@@ -3,7 +3,7 @@ import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest,
 import { decodeResponse, errorFromWire } from '@balsa/machine/internal'
 import { BalsaError, type ManualClock, type SeededRandom } from '@balsa/raft'
 import { encodeClientRequest } from './kv-server.js'
-import type { LabNetwork, Link } from './network.js'
+import type { LabNetwork, LabLink } from './network.js'
 
 /** A lost request is retried on the same member if that member has responded within this time. */
 const STILL_THERE_MS = 100
@@ -16,13 +16,13 @@ const BACK_OFF = { initialMs: 160, maxMs: 400 }
 export class LabBackend implements StoreBackend {
   readonly #clock: ManualClock
   readonly #network: LabNetwork
-  readonly #links: ReadonlyMap<string, Link>
+  readonly #links: ReadonlyMap<string, LabLink>
   readonly #finder: LeaderFinder
   readonly #answeredMs = new Map<string, number>()
   #nextId = 1
 
   /** `links` is keyed by endpoint, which is a member id in decimal. */
-  constructor(clock: ManualClock, random: SeededRandom, network: LabNetwork, links: ReadonlyMap<string, Link>) {
+  constructor(clock: ManualClock, random: SeededRandom, network: LabNetwork, links: ReadonlyMap<string, LabLink>) {
     this.#clock = clock
     this.#network = network
     this.#links = links

@@ -1,4 +1,4 @@
-import type { Link, Reply, RpcServer } from './network.js'
+import type { LabLink, Reply, RpcServer } from './network.js'
 import { check, type Lab, type Scenario } from './scenario.js'
 
 /** Tests of the lab network itself, on which all other suites rely. */
@@ -9,7 +9,7 @@ const CALLER = 2
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 const answering = (reply: string): RpcServer => ({ handle: (_caller, _request, answer) => answer(bytesOf(reply)) })
 
-function linked(lab: Lab, caller = CALLER): Link {
+function linked(lab: Lab, caller = CALLER): LabLink {
   const link = lab.network.link(caller, SERVER)
   link.enabled = true
   return link

@@ -14,7 +14,7 @@ export interface RpcServer {
   handle(caller: number, request: Uint8Array, reply: (bytes: Uint8Array) => void): void
 }
 
-export interface Link {
+export interface LabLink {
   /** The caller's id, as the handler sees it. */
   readonly caller: number
   readonly server: number
@@ -74,18 +74,23 @@ export class LabNetwork {
   }
 
   /** Creates a link, initially disabled. */
-  link(caller: number, server: number): Link {
+  link(caller: number, server: number): LabLink {
     return { caller, server, enabled: false }
   }
 
-  call(link: Link, request: Uint8Array): Promise<Reply> {
+  call(link: LabLink, request: Uint8Array): Promise<Reply> {
     return new Promise((resolve) => {
       this.send(link, request, resolve)
     })
   }
 
   /** Sends a request. If `done` is null, losses are not reported, and a reply goes only to `onReply`. */
-  send(link: Link, request: Uint8Array, done: ((reply: Reply) => void) | null, onReply: ((bytes: Uint8Array) => void) | null = null): void {
+  send(
+    link: LabLink,
+    request: Uint8Array,
+    done: ((reply: Reply) => void) | null,
+    onReply: ((bytes: Uint8Array) => void) | null = null,
+  ): void {
     this.#total++
     this.#bytes += request.length
     const server = this.#servers.get(link.server)
@@ -143,7 +148,7 @@ export class LabNetwork {
 
 class Call {
   readonly network: LabNetwork
-  readonly link: Link
+  readonly link: LabLink
   readonly server: RpcServer
   readonly done: ((reply: Reply) => void) | null
   readonly #onReply: ((bytes: Uint8Array) => void) | null
@@ -152,7 +157,7 @@ class Call {
 
   constructor(
     network: LabNetwork,
-    link: Link,
+    link: LabLink,
     server: RpcServer,
     done: ((reply: Reply) => void) | null,
     onReply: ((bytes: Uint8Array) => void) | null,

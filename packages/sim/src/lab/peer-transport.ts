@@ -1,6 +1,6 @@
 import { BalsaError, type Lane, type Member, type MemberId, type Transport, type TransportHandlers } from '@balsa/raft'
 import { MESSAGE_TYPE_CODES as Kind } from '@balsa/raft/internal'
-import type { LabNetwork, Link, RpcServer } from './network.js'
+import type { LabNetwork, LabLink, RpcServer } from './network.js'
 
 /**
  * Maps Balsa's one-way messages to the RPCs that the course counts. A response travels as the reply to the oldest pending request of a
@@ -28,12 +28,12 @@ interface Unanswered {
 export class LabTransport implements Transport, RpcServer {
   readonly #network: LabNetwork
   /** The links to the peers, by member id. */
-  readonly #links: ReadonlyMap<number, Link>
+  readonly #links: ReadonlyMap<number, LabLink>
   readonly #unanswered = new Map<number, Unanswered[]>()
   #handlers: TransportHandlers | null = null
   #closed = false
 
-  constructor(network: LabNetwork, links: ReadonlyMap<number, Link>) {
+  constructor(network: LabNetwork, links: ReadonlyMap<number, LabLink>) {
     this.#network = network
     this.#links = links
   }

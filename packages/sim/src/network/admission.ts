@@ -1,7 +1,7 @@
 import type { IncarnationTable } from '@balsa/raft/internal'
 
 /** Why a peer refuses a member: it was removed, or its disk has changed since the peer first connected to it. */
-export type Refusal = 'REMOVED' | 'DISK_REPLACED'
+export type PeerRejection = 'REMOVED' | 'DISK_REPLACED'
 
 /** One incarnation's end of the simulated peer handshake. The host package's peer-acceptor.ts is the TCP equivalent. */
 export interface Admission {
@@ -14,5 +14,5 @@ export interface Admission {
   /** Called when this member accepts a peer with this disk incarnation. */
   accepted(from: number, incarnation: number): void
   /** Called when a peer refuses this member. */
-  refused(why: Refusal): void
+  refused(why: PeerRejection): void
 }

@@ -1,7 +1,7 @@
 import type { VersionRange, Lane, Member, MemberId, MessageType, SeededRandom, Transport, TransportHandlers } from '@balsa/raft'
 import { commonVersion, isReplicaMessage, LANES, MESSAGE_TYPES, PEER_PROTOCOL, replicaMessageType } from '@balsa/raft/internal'
 import type { Coverage } from '../world/coverage.js'
-import type { Admission, Refusal } from './admission.js'
+import type { Admission, PeerRejection } from './admission.js'
 import type { Dialing } from './dialing.js'
 import { cancel, type EventOwner, type Scheduler } from '../world/scheduler.js'
 
@@ -411,7 +411,7 @@ class SimTransport implements Transport {
   }
 
   /** Refuses the peer, and tells it why if the link to it is open. */
-  #refuse(from: number, incarnation: number, why: Refusal): false {
+  #refuse(from: number, incarnation: number, why: PeerRejection): false {
     const other = this.#network.transportOf(from)
     const reachable = this.#network.link(this.id, from).cuts.size === 0
     if (reachable && other?.admission?.incarnation === incarnation) other.admission.refused(why)

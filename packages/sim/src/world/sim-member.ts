@@ -18,7 +18,7 @@ import { SimRepair } from '../disk/sim-repair.js'
 import { DurableTables } from '../disk/sim-tables.js'
 import { type ClockShape, MemberClock } from './member-clock.js'
 import type { ObservedCore } from './observed-core.js'
-import type { Refusal } from '../network/admission.js'
+import type { PeerRejection } from '../network/admission.js'
 import type { Fingerprint } from './observed-machine.js'
 import type { EventOwner, ScheduledEvent } from './scheduler.js'
 import { SimProcess } from './sim-process.js'
@@ -229,7 +229,7 @@ export class SimMember {
   }
 
   /** Handles a peer's refusal of this incarnation, which stops the process. */
-  #refused(life: Life, why: Refusal): void {
+  #refused(life: Life, why: PeerRejection): void {
     const { world } = this
     // A member under repair has no core, so report the refusal through its transport, as the TCP transport does.
     if (life.alive && life.core === null && why === 'DISK_REPLACED')
@@ -243,7 +243,7 @@ export class SimMember {
     })
   }
 
-  recordRefusal(life: Life, why: Refusal): void {
+  recordRefusal(life: Life, why: PeerRejection): void {
     if (life.refused) return
     life.refused = true
     this.world.trace.add(this.world.nowMs, this.id, 'refused', 0, life.number, 0, why)

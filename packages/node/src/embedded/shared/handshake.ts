@@ -18,10 +18,10 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { ManagementRequest } from '../management.js'
 import { fromPlain, type PlainError } from '../thread-protocol.js'
-import type { Role } from './openings.js'
+import type { OpenerRole } from './openings.js'
 
 export type Hello =
-  | { readonly purpose: 'attach'; readonly role: Role }
+  | { readonly purpose: 'attach'; readonly role: OpenerRole }
   | { readonly purpose: 'store' | 'client' }
   | { readonly purpose: 'manage'; readonly request: ManagementRequest }
 

@@ -8,7 +8,7 @@ import { clearTimeout, setTimeout } from 'node:timers'
 import type { SocketEntry, SocketsDirectory } from '@balsa/host/internal'
 import { codeOf } from '@balsa/raft/internal'
 import { greet, type Greeting } from './handshake.js'
-import { isClaim, MEMBER_PREFIX, type Role } from './openings.js'
+import { isClaim, MEMBER_PREFIX, type OpenerRole } from './openings.js'
 
 /** The pause between two polls while a host or claim is awaited. Its response, or the end of its connection, cuts the pause short. */
 const SLOW_POLL_MS = 250
@@ -35,13 +35,13 @@ interface Dial {
 
 export class HostDials {
   readonly #sockets: SocketsDirectory
-  readonly #role: Role
+  readonly #role: OpenerRole
   readonly #dials = new Map<string, Dial>()
   #attached: Attachment | null = null
   #hasNews = false
   #endPause: () => void = () => undefined
 
-  constructor(sockets: SocketsDirectory, role: Role) {
+  constructor(sockets: SocketsDirectory, role: OpenerRole) {
     this.#sockets = sockets
     this.#role = role
   }

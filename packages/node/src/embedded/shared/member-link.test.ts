@@ -6,7 +6,7 @@ import { openStore } from '../../open-store.js'
 import { MemberThread } from '../member-thread.js'
 import { readStoreOptions } from '../store-options.js'
 import { MemberLink } from './member-link.js'
-import type { Role } from './openings.js'
+import type { OpenerRole } from './openings.js'
 
 let dataDir: string
 const opened: { close(): Promise<void> }[] = []
@@ -23,7 +23,7 @@ async function open() {
   return store
 }
 
-async function link(role: Role): Promise<MemberLink | null> {
+async function link(role: OpenerRole): Promise<MemberLink | null> {
   const context = { signal: new AbortController().signal, logger: undefined, warn: () => undefined }
   const found = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs: 60_000 }), context, role, false)
   if (found !== null) opened.push(found)

@@ -20,7 +20,7 @@ import { greet, type Hello } from './handshake.js'
 import type { Attachment } from './host-dials.js'
 import { MemberSearch, type Route, type SearchPlan } from './member-search.js'
 import { waitingFor } from './obstacles.js'
-import { entryNameOf, isOpen, memberPrefixOf, type Role } from './openings.js'
+import { entryNameOf, isOpen, memberPrefixOf, type OpenerRole } from './openings.js'
 import { describeOptions, optionDifferences } from './option-differences.js'
 
 const RETRY_MS = 10
@@ -47,7 +47,7 @@ export class MemberLink {
   }
 
   /** Resolves when a member is ready, or to null if the file system has no sockets. @throws the errors of `openStore`. */
-  static async open(settings: StoreSettings, context: OpenContext, role: Role, useWorker: boolean): Promise<MemberLink | null> {
+  static async open(settings: StoreSettings, context: OpenContext, role: OpenerRole, useWorker: boolean): Promise<MemberLink | null> {
     if (settings.tuning.requireVolume === true) await requireVolume(settings.dataDir)
     const opener = { role, token: drawIncarnationToken(new NodeRandom()), maxVersion: maxClusterVersionOf(settings.tuning) }
     invariant(/^[\da-z]{8,}$/.test(opener.token), "an opening's token can be read back from the names of its entries")

@@ -11,7 +11,7 @@ import { MemberThread } from '../member-thread.js'
 import { readStoreOptions } from '../store-options.js'
 import { HostDials } from './host-dials.js'
 import { MemberLink } from './member-link.js'
-import { drawClaimName, drawMemberName, entryNameOf, type Opener, type Role } from './openings.js'
+import { drawClaimName, drawMemberName, entryNameOf, type Opener, type OpenerRole } from './openings.js'
 import { claimStart } from './start-claim.js'
 
 const OTHER: Opener = { role: 'app', token: 'other00000', maxVersion: MAX_CLUSTER_VERSION }
@@ -32,7 +32,7 @@ afterEach(async () => {
   await rm(sockets.dataDir, { recursive: true })
 })
 
-async function open(role: Role = 'app', openTimeoutMs = 60_000): Promise<MemberLink | null> {
+async function open(role: OpenerRole = 'app', openTimeoutMs = 60_000): Promise<MemberLink | null> {
   const context = { signal: new AbortController().signal, logger: undefined, warn: () => undefined }
   const link = await MemberLink.open(readStoreOptions({ dataDir: sockets.dataDir, openTimeoutMs }), context, role, false)
   cleanUps.push(() => link?.close())

@@ -13,10 +13,10 @@ import { randomBytes } from 'node:crypto'
 import { type SocketEntry, SocketsDirectory, withNamespace } from '@balsa/host/internal'
 
 /** A `tool` is balsactl. It knows none of the application's options, so it runs the member only while no application is there. */
-export type Role = 'app' | 'tool'
+export type OpenerRole = 'app' | 'tool'
 
 export interface Opener {
-  readonly role: Role
+  readonly role: OpenerRole
   readonly token: string
   readonly maxVersion: number
 }

@@ -2,12 +2,12 @@
  * A barrier (see outbox.ts) is sent as a peer call with this method and the outbox's stream id. Any response counts as the barrier's
  * return, including UNSUPPORTED from a 0.2.0 leader, so barriers need no new cluster version.
  */
-import type { Call, CallResponse } from '../../wire/replica-messages.js'
+import type { PeerCallMessage, CallResponse } from '../../wire/replica-messages.js'
 
 const METHOD = 'balsa.barrier'
 const EMPTY = new Uint8Array(0)
 
-export const barrierRequest = (stream: number, sequence: number): Call => ({
+export const barrierRequest = (stream: number, sequence: number): PeerCallMessage => ({
   type: 'call',
   stream,
   sequence,
@@ -15,6 +15,11 @@ export const barrierRequest = (stream: number, sequence: number): Call => ({
   request: EMPTY,
 })
 
-export const isBarrier = ({ method }: Call): boolean => method === METHOD
+export const isBarrier = ({ method }: PeerCallMessage): boolean => method === METHOD
 
-export const barrierResponse = ({ stream, sequence }: Call): CallResponse => ({ type: 'callResponse', stream, sequence, response: EMPTY })
+export const barrierResponse = ({ stream, sequence }: PeerCallMessage): CallResponse => ({
+  type: 'callResponse',
+  stream,
+  sequence,
+  response: EMPTY,
+})

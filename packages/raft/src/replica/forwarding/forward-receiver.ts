@@ -2,7 +2,7 @@ import { BalsaError } from '../../base/errors.js'
 import { barrierResponse } from './barrier.js'
 import { ForwardInbox, type InboundCommand } from './inbox.js'
 import { formatId, type MemberId, type Term } from '../../base/types.js'
-import { type Call, encodeReplicaMessage, type Forward, REPLICA_MESSAGE_VERSION } from '../../wire/replica-messages.js'
+import { type PeerCallMessage, encodeReplicaMessage, type Forward, REPLICA_MESSAGE_VERSION } from '../../wire/replica-messages.js'
 import type { ForwardingParts } from './forward-sender.js'
 
 /** The leader's side of forwarding: queues forwarded commands as proposals, and sends the responses. */
@@ -45,7 +45,7 @@ export class ForwardReceiver<Result> {
   }
 
   /** Responds to a barrier on the same lane as the forward responses, so that it cannot overtake them. */
-  returnBarrier(to: MemberId, barrier: Call): void {
+  returnBarrier(to: MemberId, barrier: PeerCallMessage): void {
     this.#parts.transport.send(to, 'append', encodeReplicaMessage(barrierResponse(barrier)), REPLICA_MESSAGE_VERSION)
   }
 

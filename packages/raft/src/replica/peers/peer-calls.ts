@@ -4,7 +4,13 @@ import type { Clock, Random } from '../../ports/clock.js'
 import type { Transport } from '../../ports/transport.js'
 import type { Member, MemberId, Term } from '../../base/types.js'
 import { hasRule, RULE_VERSIONS } from '../../base/version-rules.js'
-import { type Call, type CallResponse, encodeReplicaMessage, newStreamId, REPLICA_MESSAGE_VERSION } from '../../wire/replica-messages.js'
+import {
+  type PeerCallMessage,
+  type CallResponse,
+  encodeReplicaMessage,
+  newStreamId,
+  REPLICA_MESSAGE_VERSION,
+} from '../../wire/replica-messages.js'
 import { CallTable } from '../calls/call-table.js'
 import { type CallGuards, type CallOptions, isBytes, stopped } from '../calls/calls.js'
 import type { ConsensusCore } from '../consensus-core.js'
@@ -97,14 +103,14 @@ export class PeerCalls {
     const limited = (options.timeoutMs ?? options.untilMs) === undefined ? { ...options, timeoutMs: DEFAULT_TIMEOUT_MS } : options
     const term = isBound && this.#readsTerms(to) ? this.#parts.core.term : null
     const response = this.#peer(to).outgoing.add(limited, (sequence) => {
-      const call: Call = { type: 'call', stream, sequence, method, request }
+      const call: PeerCallMessage = { type: 'call', stream, sequence, method, request }
       this.#send(to, term === null ? call : { ...call, term })
     })
     if (options === SEND_AT_ONCE) this.#parts.transport.flush?.()
     return response
   }
 
-  receive(from: MemberId, message: Call | CallResponse): void {
+  receive(from: MemberId, message: PeerCallMessage | CallResponse): void {
     if (this.#stopped) return
     const peer = this.#peer(from)
     const { stream, sequence } = message
@@ -166,7 +172,7 @@ export class PeerCalls {
     return hasRule(Math.min(transport.peerVersion?.(peer) ?? 1, maxVersion), 'termBoundCalls')
   }
 
-  async #run(peer: Peer, from: MemberId, { term, method, request }: Call): Promise<CallResponse['response']> {
+  async #run(peer: Peer, from: MemberId, { term, method, request }: PeerCallMessage): Promise<CallResponse['response']> {
     const handler = this.#handlers.get(method)
     const member = (): string => this.#describe(this.#parts.id)
     // This comes before every refusal, because a refusal would tell the caller that no copy of the call has run.
@@ -191,7 +197,7 @@ export class PeerCalls {
     }
   }
 
-  #send(to: MemberId, message: Call | CallResponse): void {
+  #send(to: MemberId, message: PeerCallMessage | CallResponse): void {
     const { id, clock, transport } = this.#parts
     if (this.#stopped) return
     if (to === id) return clock.defer(() => this.receive(id, message))
@@ -217,7 +223,7 @@ export class PeerCalls {
 
 const mayHaveRun = (member: string): string => `${member} may have run the call`
 
-function isFirstCopy({ seen }: Peer, { stream, sequence }: Call): boolean {
+function isFirstCopy({ seen }: Peer, { stream, sequence }: PeerCallMessage): boolean {
   const slots = seen.get(stream) ?? []
   seen.set(stream, slots)
   for (const oldest of seen.keys()) if (seen.size > MAX_STREAMS) seen.delete(oldest)
