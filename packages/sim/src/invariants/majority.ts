@@ -21,6 +21,8 @@ import { violate } from './violate.js'
 /** Each step must succeed within this time, which covers the cool-down of automatic transfers, plus this many election timeouts. */
 const BOUND_MS = 60_000
 const BOUND_TIMEOUTS = 60
+/** A leader allows a starved connection a second for each KB in flight. This covers a full window of the workloads' writes. */
+const STARVED_MS = 300_000
 /** A lock's TTL in attempt timeouts, as with the defaults of 10 s and 500 ms. */
 const TTL_ATTEMPTS = 20
 const MIN_ATTEMPT_MS = 150
@@ -60,7 +62,7 @@ class MajorityPhase {
   }
 
   get #boundMs(): number {
-    return BOUND_MS + BOUND_TIMEOUTS * this.#nemesis.plan.core.electionTimeoutMs
+    return BOUND_MS + BOUND_TIMEOUTS * this.#nemesis.plan.core.electionTimeoutMs + (this.#faults.includes('starved') ? STARVED_MS : 0)
   }
 
   /** The leader of the highest term. */
@@ -123,7 +125,9 @@ class MajorityPhase {
     // Members of the first release cannot test their links.
     const isUsable = (name: LastingFaultName): boolean =>
       PERIODIC.includes(name) ? mayBePeriodic : plan.service?.upgrade !== true || (name !== 'wrongMtu' && name !== 'starved')
-    const drawable = (Object.keys(LASTING_FAULTS) as LastingFaultName[]).filter(isUsable)
+    // Job workers keep writing, and would fill the window of a starved connection with large batches.
+    const names = (Object.keys(LASTING_FAULTS) as LastingFaultName[]).filter((name) => name !== 'starved' || plan.profile !== 'jobs')
+    const drawable = names.filter(isUsable)
     // The leader comes last, because its fault may end its leadership.
     for (const victim of this.#minority.toSorted((a, b) => Number(a === leader) - Number(b === leader))) {
       const name = plan.situation === undefined ? random.pick(drawable) : plan.situation[victim === leader ? 'leader' : 'follower']
