@@ -1,9 +1,17 @@
 /**
- * The tables of the store on disk. docs/storage.md describes the design.
+ * The tables of the store on disk. Each is a B+ tree in append-only files, called segments. Branches count the keys below them, so
+ * counting a range takes two lookups. A long read, a backup or a transfer keeps a tree's root and pins the files under it.
  *
  * A batch changes copy-on-write trees in memory and appends its larger values to a segment. A checkpoint appends the changed nodes and
  * replaces the manifest. Nothing that a manifest refers to is ever overwritten, so a crash leaves the last checkpoint, and the replica
  * replays the log from there.
+ *
+ * Why an engine of our own: the state machine needs synchronous range reads, an error instead of a signal when a disk fails, and a checksum
+ * behind every result, "absent" included. It must install without a native binary and run on the simulator's disk. LMDB has no checksums
+ * and reports read errors as SIGBUS. The LevelDB bindings read ranges asynchronously, and SQLite needs an install script on Node.js 20.
+ *
+ * The index is a B+ tree and not a set of sorted runs, because every put reads the previous version anyway. One tree needs no filters,
+ * tombstones or merging reads, and knows exactly how much of each file is live.
  */
 import {
   type Backend,

@@ -4,6 +4,8 @@
  * Safety: the batch is encoded again and accepted only if it reproduces a checksum that this member stored when it wrote the batch. The
  * log is then byte for byte what it was, so every promise still holds, whoever supplied the entries and whether or not they are
  * committed. No leader is needed. The segment is replaced by a rename, so a crash leaves the damaged or the repaired file.
+ *
+ * A patch cannot restore a term or vote record, or a batch whose header and records are both destroyed.
  */
 import {
   BATCH_HEADER_BYTES,
