@@ -65,6 +65,7 @@ export const INITIAL_CLUSTER: ClusterState = {
   epochs: [],
 }
 
+/** A client detects a replaced cluster exactly only within this many of the latest leader terms. */
 const MAX_EPOCHS = 512
 /** This key must sort before the other keys of `meta`, because a replacement writes it first and needs ascending order. */
 const CLUSTER_KEY = 'cluster'
