@@ -14,9 +14,7 @@ class Flags {
   query = (name) => this.flags.get(name)
   snapshot() {
     const bytes = Buffer.from(JSON.stringify([...this.flags])) // captured now, read later
-    return (async function* () {
-      yield bytes
-    })()
+    return (async function* () { yield bytes })()
   }
   async restore(chunks) {
     this.flags = new Map(JSON.parse((await text(chunks)) || '[]'))
