@@ -59,6 +59,14 @@ it('demands room for new writes once they have filled the disk during a transfer
   expect(await attempt()).toBe('written')
 })
 
+it('writes the copy again once another program has returned the space that it took during a transfer', async () => {
+  const { world, copies, attempt } = setUp({ freeBytes: 80_000 * MIB, roomBytes: Infinity })
+  expect(await attempt()).toBe('written')
+  copies.filled()
+  world.appliedIndex++
+  expect(await attempt()).toBe('written')
+})
+
 it('tries ever more rarely under a quota that the report does not show', async () => {
   const { world, clock, attempt, attemptFor } = setUp({ freeBytes: Infinity, roomBytes: 40 * MIB })
   await attemptFor(3_600_000)

@@ -66,10 +66,10 @@ export class CopySpace {
     }
   }
 
-  /** Called if the disk fills while a copy is being sent. */
+  /** Called if the disk fills while a copy is being sent. The margin is limited, because another program may have filled it. */
   filled(): void {
     const { copyBytes, spareBytes } = this.#written
-    if (copyBytes > 0 && spareBytes < Infinity) this.#fail({ copyBytes, marginBytes: 2 * spareBytes, isReported: true })
+    if (copyBytes > 0) this.#fail({ copyBytes, marginBytes: Math.min(2 * spareBytes, copyBytes), isReported: true })
   }
 
   #fail(facts: Omit<Failure, 'pauseMs' | 'atMs'>, cause?: unknown): BalsaError {
