@@ -49,6 +49,5 @@ it.each([
     })
     const valueOf = (name: string): number => Number(new RegExp(`^${name} (\\d+)`, 'm').exec(text)?.[1])
     expect(Math.round((100 * valueOf('etcd_mvcc_db_total_size_in_bytes')) / valueOf('etcd_server_quota_backend_bytes'))).toBe(percent)
-    expect(valueOf('balsa_data_file_bytes')).toBe(300)
   },
 )

@@ -70,7 +70,6 @@ export function etcdMetrics(figures: EtcdFigures): string {
     ['process_cpu_seconds_total', 'counter', 'CPU time since the start.', metrics.cpu.get({})],
     ['etcd_mvcc_db_total_size_in_bytes', 'gauge', 'Bytes that count towards the quota, or without one those of the data file.', sizeBytes],
     ['etcd_mvcc_db_total_size_in_use_in_bytes', 'gauge', 'Bytes in use in the data file, pending writes included.', usedBytes],
-    ['balsa_data_file_bytes', 'gauge', 'Bytes of the data file, garbage included.', totalBytes],
     ['etcd_debugging_mvcc_keys_total', 'gauge', 'Keys.', stats.keys],
     ['etcd_debugging_mvcc_current_revision', 'gauge', 'Revision of the store.', stats.revision],
     ['etcd_debugging_mvcc_compact_revision', 'gauge', 'Newest compacted revision.', stats.compactedRevision],

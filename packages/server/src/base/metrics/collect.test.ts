@@ -50,6 +50,7 @@ const SOURCES: CollectSources = {
   snapshotBytes: () => 17,
   diskFreeBytes: () => 18,
   bufferedChanges: () => 19,
+  dataFileBytes: () => 29,
   isDowntimeCounted: () => true,
   diverged: () => 0,
 }
@@ -64,6 +65,7 @@ describe('collectMetrics', () => {
       term: 3,
       disk_free_bytes: 18,
       buffered_changes: 19,
+      data_file_bytes: 29,
       commit_index: 12,
       applied_index: 11,
       log_first_index: 2,

@@ -16,6 +16,7 @@ export interface CollectSources {
   peersUp(): number
   snapshotBytes(): number
   bufferedChanges(): number
+  dataFileBytes?(): number
   diskFreeBytes(): number | null
   /** The number of members whose state differs from this one's. */
   diverged(): number
@@ -36,6 +37,7 @@ export const storeSources = (
   ready: () => service.readiness.ready,
   inFlight: () => service.native.inFlight,
   bufferedChanges: () => machine.disk.bufferedChanges ?? 0,
+  dataFileBytes: () => machine.disk.totalBytes ?? machine.disk.usedBytes,
   diverged: () => service.divergence?.members.length ?? 0,
   isDowntimeCounted: () => machine.hasCountedDowntime(replica.term),
   connections: () => 0,
@@ -65,6 +67,7 @@ export function collectGauges(metrics: MemberMetrics, sources: CollectSources): 
     metrics.peersUp.set({}, sources.peersUp())
     metrics.snapshotBytes.set({}, sources.snapshotBytes())
     metrics.bufferedChanges.set({}, sources.bufferedChanges())
+    metrics.dataFileBytes.set({}, sources.dataFileBytes?.() ?? 0)
     metrics.diskFree.set({}, sources.diskFreeBytes() ?? Number.NaN)
     metrics.diverged.set({}, sources.diverged())
     metrics.downtimeCounted.set({}, sources.isDowntimeCounted() ? 1 : 0)
