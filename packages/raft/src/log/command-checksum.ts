@@ -1,4 +1,7 @@
-/** Lets a long command be hashed only once. The checksums of its log record and batch, and the state hash, are derived from its CRC-32. */
+/**
+ * Lets a long command be hashed only once. The checksums of its log record and batch, and the state hash, are derived from its CRC-32.
+ * The comparison of state hashes therefore misses later damage to such a command in memory.
+ */
 import type { Crc32 } from '../ports/checksum.js'
 
 /** The size from which a command's checksum is reused. For shorter commands, hashing again is cheaper than combining checksums. */

@@ -1,6 +1,7 @@
 /**
  * Tracks when a mirror's keys expire, on this process's clock. A watch reports an expiry only if the cluster is reachable and has deleted
  * the key, so the mirror hides expired keys itself. Only key leases are tracked: other leases are renewed without any event.
+ * A hidden key reappears if the cluster has not expired it by the end of an outage.
  */
 import type { Timer } from '@balsa/raft'
 import { DueSet } from './due-set.js'
