@@ -140,7 +140,7 @@ describe('the leader', () => {
 
   it('closes the handle of a peer that is down once the log no longer follows its state', () => {
     const node = sending()
-    node.tick(60_000)
+    node.tick(20_000)
     expect(handles(node)).toEqual([])
     compactAll(node)
     node.tick(50)

@@ -34,6 +34,8 @@ const BACKOFF_PER_OPENING = 4
  * disk would fill the leader's disk. The limit is high because a follower verifies and syncs the whole state before it acknowledges.
  */
 export const STUCK_TIMEOUTS = 1000
+/** A transfer pauses sooner if the peer does not even respond to heartbeats. */
+const DOWN_TIMEOUTS = 120
 
 export const hasHandle = ({ phase }: SnapshotTransfer): boolean => phase === 'opening' || phase === 'sending'
 
@@ -97,13 +99,22 @@ function close(state: CoreState, progress: Progress, transfer: SnapshotTransfer,
   transfer.phase = next
 }
 
-/** Called at each tick. Pauses a transfer that makes no progress, or whose peer would need another snapshot after it. */
+/** Called at each tick. */
 export function pauseIfFutile(state: CoreState, progress: Progress, transfer: SnapshotTransfer): void {
-  const isOvertaken = transfer.index < state.log.firstIndex - 1
-  if (transfer.phase !== 'sending' || !(isOvertaken || isStuck(state, progress, transfer))) return
+  const reason = transfer.phase === 'sending' ? whyFutile(state, progress, transfer) : null
+  if (reason === null) return
   close(state, progress, transfer, 'paused')
-  const seconds = Math.round((STUCK_TIMEOUTS * state.options.electionTimeoutMs) / 1000)
-  reportRestart(state, progress, isOvertaken ? 'the log was compacted while the peer was away' : `the peer stored nothing for ${seconds} s`)
+  reportRestart(state, progress, reason)
+}
+
+function whyFutile(state: CoreState, progress: Progress, transfer: SnapshotTransfer): string | null {
+  const { nowMs, log, options } = state
+  const secondsOf = (timeouts: number): number => Math.round((timeouts * options.electionTimeoutMs) / 1000)
+  // The peer would need another snapshot after this one.
+  if (transfer.index < log.firstIndex - 1) return 'the log was compacted while the peer was away'
+  if (nowMs - progress.lastContactMs >= DOWN_TIMEOUTS * options.electionTimeoutMs)
+    return `the peer was silent for ${secondsOf(DOWN_TIMEOUTS)} s`
+  return isStuck(state, progress, transfer) ? `the peer stored nothing for ${secondsOf(STUCK_TIMEOUTS)} s` : null
 }
 
 /** Called for each heartbeat response during a transfer, so that a peer that is down causes no work. */
