@@ -181,6 +181,19 @@ describe('a leader steps down', () => {
     expect(lost.state).toBe('rejected')
   })
 
+  it('if the successor needs a member whose last report, long ago, was that it is slow', async () => {
+    const { world, leader, first, second, pass, write, changeLinks, finish } = await start(3)
+    replicaOf(second).reportUnfit('a test')
+    await pass(3000)
+    changeLinks(leader, starved, ['out'])
+    world.network.link(leader.id, second.id).cuts.add('test')
+    replicaOf(second).reportUnfit(null)
+    const lost = new Tracked(write(10))
+    await pass(20_000)
+    expect(await finish(write(10, first), 1000)).toEqual({ write: 'fulfilled', elections: 1 })
+    expect(lost.state).toBe('rejected')
+  })
+
   it('if the chunks for a voter are lost', async () => {
     const { leader, first, pass, write, changeLinks, outrun, finish } = await start(5)
     await outrun(first)

@@ -79,7 +79,7 @@ export class LinkCheck {
     this.#reporters.clear()
     if (role !== 'leader' && leaderId !== null) this.#checkForwarding(leaderId)
     if (this.#isTesting || nowMs < this.#testAtMs || leaderId === null) return
-    if (role === 'leader' && blocked.length > 0) this.#run(this.#test(blocked), nowMs, this.#nextPause(nowMs))
+    if (role === 'leader' && blocked.length > 0) this.#run(this.#test(blocked, nowMs), nowMs, this.#nextPause(nowMs))
     else if (this.fault !== null) this.#run(this.#retest(leaderId), nowMs, RETEST_TIMEOUTS)
   }
 
@@ -105,10 +105,13 @@ export class LinkCheck {
     void test.finally(() => (this.#isTesting = false))
   }
 
-  async #test(blocked: readonly MemberId[]): Promise<void> {
+  async #test(blocked: readonly MemberId[], nowMs: number): Promise<void> {
     const { core } = this.#member
     const { term } = core
-    const peers = core.peers().filter(({ health }) => health !== 'slow')
+    // The last report of a silent peer may be long outdated.
+    const peers = core
+      .peers()
+      .filter(({ health, lastContactMs }) => health !== 'slow' || nowMs - lastContactMs >= SILENT_TIMEOUTS * this.#timeoutMs)
     const candidates = peers.filter(({ role }) => role === 'voter').map((peer) => this.#qualify(peer, peers, blocked))
     const successor = await Promise.any(candidates).catch(() => null)
     if (successor === null || core.term !== term) return
