@@ -194,6 +194,16 @@ describe('a leader steps down', () => {
     expect(lost.state).toBe('rejected')
   })
 
+  it('for the up-to-date one of two better connected members, if the acknowledgements of the other are lost', async () => {
+    const { world, leader, first, second, pass, write, changeLinks, finish } = await start(5)
+    changeLinks(first, starved, ['out'])
+    await finish(write(10), 1000)
+    for (const { id } of world.members.filter((member) => ![leader, first, second].includes(member)))
+      world.network.link(leader.id, id).cuts.add('test')
+    await pass(20_000)
+    expect(replicaOf(second).role).toBe('leader')
+  })
+
   it('if the chunks for a voter are lost', async () => {
     const { leader, first, pass, write, changeLinks, outrun, finish } = await start(5)
     await outrun(first)

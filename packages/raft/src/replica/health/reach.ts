@@ -75,7 +75,8 @@ export class Reach {
   betterLeader(nowMs: number, formerLeaders: FormerLeaders): MemberId | null {
     if (nowMs < this.#dueMs) return null
     const { id, term } = this.#core
-    const peers = this.#core.peers()
+    // Prefer the most up-to-date candidate. A transfer to one whose acknowledgements do not arrive would fail each time.
+    const peers = this.#core.peers().toSorted((a, b) => b.matchIndex - a.matchIndex)
     const heard = peers.filter(({ lastContactMs }) => nowMs - lastContactMs < SILENT_TIMEOUTS * this.#timeoutMs)
     const candidates =
       heard.length < peers.length
