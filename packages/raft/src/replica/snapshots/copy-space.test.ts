@@ -67,6 +67,16 @@ it('writes the copy again once another program has returned the space that it to
   expect(await attempt()).toBe('written')
 })
 
+it('demands more room after each further transfer that has filled the disk', async () => {
+  const { world, copies, attempt, attemptFor } = setUp({ freeBytes: 150 * MIB, roomBytes: Infinity })
+  for (let fill = 0; fill < 2; fill++) {
+    expect(await attempt()).toBe('written')
+    copies.filled()
+    world.freeBytes = 150 * MIB
+  }
+  await attemptFor(60_000)
+})
+
 it('tries ever more rarely under a quota that the report does not show', async () => {
   const { world, clock, attempt, attemptFor } = setUp({ freeBytes: Infinity, roomBytes: 40 * MIB })
   await attemptFor(3_600_000)

@@ -42,6 +42,7 @@ export class CopySpace {
   #failure: Failure | null = null
   /** The size of the last copy, and the free space that it left. */
   #written = { copyBytes: 0, spareBytes: 0 }
+  #fills = 0
   #applied = { index: 0, atMs: 0 }
 
   constructor(parts: CopyParts) {
@@ -66,10 +67,11 @@ export class CopySpace {
     }
   }
 
-  /** Called if the disk fills while a copy is being sent. The margin is limited, because another program may have filled it. */
+  /** Called if the disk fills while a copy is being sent. The margin starts low, because another program may have filled it. */
   filled(): void {
     const { copyBytes, spareBytes } = this.#written
-    if (copyBytes > 0) this.#fail({ copyBytes, marginBytes: Math.min(2 * spareBytes, copyBytes), isReported: true })
+    if (copyBytes === 0) return
+    this.#fail({ copyBytes, marginBytes: Math.min(2 * spareBytes, copyBytes * 2 ** this.#fills++), isReported: true })
   }
 
   #fail(facts: Omit<Failure, 'pauseMs' | 'atMs'>, cause?: unknown): BalsaError {
