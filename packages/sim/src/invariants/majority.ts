@@ -7,7 +7,7 @@
  */
 import { Client } from '@balsa/client'
 import type { ClientOptions } from '@balsa/client/internal'
-import type { Configuration } from '@balsa/raft'
+import { BalsaError, type Configuration } from '@balsa/raft'
 import { bytesOf } from '../clients/direct-client.js'
 import { CRASH_LOOP_MS, LASTING_FAULTS, type LastingFaultName } from '../faults/lasting-faults.js'
 import type { Nemesis } from '../faults/nemesis.js'
@@ -105,7 +105,7 @@ class MajorityPhase {
     await this.#eventually('expire a lease', async () =>
       (await this.#client.get(KEY)) === null ? null : Promise.reject(new Error('it lives')),
     )
-    await this.#eventually('serve on each of its members', () => Promise.all(this.#entitled().map((member) => this.#useOn(member))))
+    await this.#eventually('serve on each of its members', () => this.#useOnAll(this.#entitled()))
     await this.#replace()
     await outcomeWithin(this.#world, this.#ttlMs, this.#client.close())
     this.#world.coverage.hit('majority phase')
@@ -151,6 +151,16 @@ class MajorityPhase {
     const healthy = this.#majority.filter(({ id }) => voters.includes(id))
     const mayStay = voters.filter(isLinked).length > healthy.length || this.#nemesis.plan.service?.upgrade === true
     return healthy.filter(({ id, isWitness }) => !isWitness && (isLinked(id) || !mayStay))
+  }
+
+  /** A seed's limit on pending commands may be below the number of members. They then take turns. */
+  async #useOnAll(members: readonly SimMember[]): Promise<void> {
+    try {
+      await Promise.all(members.map((member) => this.#useOn(member)))
+    } catch (error) {
+      if (!(error instanceof BalsaError && error.code === 'OVERLOADED')) throw error
+      for (const member of members) await this.#useOn(member)
+    }
   }
 
   async #useOn(member: SimMember): Promise<void> {
