@@ -214,6 +214,19 @@ describe('a leader steps down', () => {
     expect(await finish(write(2000, first), 1000)).toEqual({ write: 'fulfilled', elections: 1 })
   })
 
+  it('and notices a repair soon, even if it had long found no successor', async () => {
+    const { world, leader, first, pass, write, changeLinks } = await start(3)
+    for (const member of [leader, first]) changeLinks(member, wrongMtu)
+    write(2000).catch(() => undefined)
+    await pass(2 * MINUTE_MS)
+    world.network.heal()
+    changeLinks(leader, wrongMtu)
+    expect(await holdsWithin(world, 2 * MINUTE_MS, () => replicaOf(leader).role === 'follower')).toBe(true)
+    world.network.heal()
+    await pass(15_000)
+    expect(replicaOf(leader).status()).not.toHaveProperty('networkFault')
+  })
+
   it('and reports the cause until its links are repaired', async () => {
     const { world, leader, pass, write, changeLinks } = await start(3)
     changeLinks(leader, wrongMtu)

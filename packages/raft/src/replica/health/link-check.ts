@@ -119,6 +119,8 @@ export class LinkCheck {
     const passed = await Promise.all(voters.map((voter) => this.#reaches(voter)))
     if (core.term !== term || this.#isQuorum([core.id, ...voters.filter((_, at) => passed[at]).map(({ id }) => id)])) return
     this.#hasFault = true
+    // The pause between a leader's tests may have grown long, and this member is not ready until its next test.
+    this.#testAtMs = Math.min(this.#testAtMs, nowMs + RETEST_TIMEOUTS * this.#timeoutMs)
     core.reportBetterLeader?.(successor)
   }
 
