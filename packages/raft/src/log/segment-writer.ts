@@ -227,7 +227,10 @@ export class SegmentWriter {
 
   async #flushOrRollOver(bytes: number): Promise<void> {
     if (this.#encoder.records > 0) await this.flush()
-    if (!this.#fits(bytes)) await this.startSegment(this.#continuedHead(), { bytes: this.#encoder.usedBytes + bytes })
+    if (this.#fits(bytes)) return
+    // On a full disk the next segment may never come. Without a marker, the next opening would need space to rewrite the last batch.
+    this.mark()
+    await this.startSegment(this.#continuedHead(), { bytes: this.#encoder.usedBytes + bytes })
     invariant(this.#fits(bytes), 'a new segment has room for the record', { bytes })
   }
 

@@ -165,6 +165,16 @@ describe('a last batch without a sync marker', () => {
     expect([log.place.redo, log.tornAt]).toEqual([null, null])
   })
 
+  it('a batch gets its marker before the log needs a segment that may not fit', async () => {
+    const { disk, wal } = await newWal()
+    await wal.persist(effectOf({ hardState: hardStateOf(1) }))
+    disk.failNext({ operation: 'write', code: 'ENOSPC', pathContains: 'spare', times: Infinity })
+    const large = { ...entryOf(2, 1), payload: new Uint8Array(3000) }
+    await expect(wal.persist(effectOf({ entries: [entryOf(1, 1), large] }))).rejects.toMatchObject({ code: 'DISK_FULL' })
+    const { state, place } = await recover(disk)
+    expect({ lastIndex: state.lastIndex, redo: place.redo }).toEqual({ lastIndex: 1, redo: null })
+  })
+
   it('recovery drops a torn last batch and reports its position', async () => {
     const { disk, writer } = await newWal()
     await writer.addHardState(hardStateOf(1))
