@@ -98,8 +98,9 @@ export class FileSnapshotStore implements SnapshotStore {
   readonly #received = new Map<string, SnapshotMeta>()
   /** The metadata of the reference file for each state that a peer sent directly (not as a snapshot file), by file name. */
   readonly #adopted = new Map<string, SnapshotMeta>()
-  /** Serializes all changes to the files. */
+  /** Serializes all changes to the files, except the removal of a file that is no longer shared. */
   #lastOperation: Promise<unknown> = Promise.resolve()
+  #removals: Promise<void> = Promise.resolve()
   #extension: 'snap' | 'snapshot' = 'snap'
   /** The pending rename of a snapshot file. Readers wait for it before they use a path. */
   #renaming: Promise<void> | null = null
@@ -224,7 +225,10 @@ export class FileSnapshotStore implements SnapshotStore {
   async #removeUnread(): Promise<void> {
     const unread = this.#installed.slice(0, -1).filter(({ readers, inTransfer }) => readers === 0 && inTransfer !== true)
     this.#installed = this.#installed.filter((snapshot) => !unread.includes(snapshot))
-    for (const { path } of unread) await this.#options.fileSystem.remove(path)
+    for (const snapshot of unread) {
+      if (this.#renaming !== null) await this.#renaming
+      await this.#options.fileSystem.remove(snapshot.path)
+    }
   }
 
   /** Renames the snapshots from `.snap`, which earlier releases use, to `.snapshot`, and names new ones that way. */
@@ -234,6 +238,7 @@ export class FileSnapshotStore implements SnapshotStore {
       const { fileSystem, directory } = this.#options
       const legacy = this.#installed.filter(({ path }) => path.endsWith('.snap'))
       for (const snapshot of legacy) {
+        if (!this.#installed.includes(snapshot)) continue
         const path = this.#path(installedName(snapshot.meta, this.#extension))
         this.#renaming = fileSystem.rename(snapshot.path, path).then(() => void (snapshot.path = path))
         await this.#renaming
@@ -325,8 +330,9 @@ export class FileSnapshotStore implements SnapshotStore {
     const close = (): void => {
       if (isOpen) snapshot.readers -= 1
       isOpen = false
-      // If this fails, the next start removes the file.
-      if (snapshot !== this.#installed.at(-1)) this.#exclusively(() => this.#removeUnread()).catch(() => undefined)
+      if (snapshot === this.#installed.at(-1)) return
+      // Do not queue behind a write, which may be waiting for this file's space. If the removal fails, the next start repeats it.
+      this.#removals = Promise.allSettled([this.#removals, this.#removeUnread()]).then(() => undefined)
     }
     return { read, close }
   }
@@ -468,5 +474,6 @@ export class FileSnapshotStore implements SnapshotStore {
 
   async close(): Promise<void> {
     await this.#exclusively(() => this.#closeReceiving())
+    await this.#removals
   }
 }
