@@ -6,6 +6,11 @@ const SEEDS = 1000
 const count = (from: number, has: (plan: Plan) => boolean): number =>
   Array.from({ length: SEEDS }, (_, at) => drawPlan(from + at, 'swarm')).filter(has).length
 
+it('enlarges the messages of a plan that could not carry its keep-alives', () => {
+  const { core, workload } = drawPlan(7_002_447, 'swarm')
+  expect({ ...workload, ...core }).toMatchObject({ clients: 20, sessionTtlMs: 1000, appendIntervalMs: 20, maxEntriesPerMessage: 3 })
+})
+
 describe.each([1, 1_000_000])('the default seeds from %i', (from) => {
   it('at least a third of the plans check watches, leases and locks', () => {
     expect(count(from, ({ storeThinkMs }) => storeThinkMs !== undefined)).toBeGreaterThanOrEqual(SEEDS / 3)

@@ -8,6 +8,7 @@ import type { StreamConditions } from '../network/sim-streams.js'
 import { CALM_WORKLOAD } from './calm-workload.js'
 import { recreated, withFocus, withSituation } from './focused-plan.js'
 import { type ServicePlan, withServiceLoad } from './service-plan.js'
+import { withSpareCapacity } from './spare-capacity.js'
 
 export const PROFILES = [
   'swarm',
@@ -260,7 +261,7 @@ function drawWith(seed: number, wanted: Profile, reserved: Profile | undefined):
   const random = new SeededRandom(seed)
   const drawn = wanted === 'swarm' ? random.pick(SWARM) : wanted
   const profile = (wanted === 'swarm' && drawn !== 'recreated' ? reserved : undefined) ?? drawn
-  return withFocus(withServiceLoad(drawProfile(random, seed, profile), random), NO_FAULTS)
+  return withSpareCapacity(withFocus(withServiceLoad(drawProfile(random, seed, profile), random), NO_FAULTS))
 }
 
 function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan {
