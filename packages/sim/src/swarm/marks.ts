@@ -4,7 +4,10 @@ import { FAULTS } from './plan.js'
 
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
 
-/** The core's input types, as a record so that a missing type fails to compile. 'state shared' covers the `snapshotOpened` input. */
+/** Only a leader gets these inputs, because its step-down closes the snapshots. transfers/cases.slow.test.ts makes an opening fail. */
+type SenderInput = 'snapshotOpened' | 'snapshotRead' | 'snapshotReadFailed'
+
+/** The core's other input types, as a record so that a missing type fails to compile. */
 const INPUTS = Object.keys({
   tick: true,
   propose: true,
@@ -15,12 +18,10 @@ const INPUTS = Object.keys({
   applied: true,
   loaded: true,
   snapshotTaken: true,
-  snapshotRead: true,
-  snapshotReadFailed: true,
   chunkStored: true,
   snapshotReceived: true,
   peerLost: true,
-} satisfies Record<Exclude<InputType, 'peerFound' | 'message' | 'snapshotOpened' | 'snapshotOffered' | 'commitHint'>, true>)
+} satisfies Record<Exclude<InputType, SenderInput | 'peerFound' | 'message' | 'snapshotOffered' | 'commitHint'>, true>)
 
 /** Rare states and events that a batch of seeds should reach. */
 const STATES: readonly string[] = [
@@ -63,6 +64,7 @@ const STATES: readonly string[] = [
   'snapshot transfer begun',
   'snapshot transfer superseded',
   'state shared',
+  'input leader snapshotRead',
   'state received',
   'command takes turns',
   'crash during a snapshot',
@@ -237,7 +239,5 @@ export function expectedMarks(): string[] {
   const during = ['crash during write', 'crash during datasync', 'crash during syncDirectory']
   const special = new Set(['crash', 'pause', 'bitFlip', 'lostWrite', 'misdirectedWrite', 'lostFile'])
   const faults = FAULTS.filter((fault) => !special.has(fault)).map((fault) => `fault ${fault}`)
-  // A snapshot read almost never fails just after its leader steps down. paper-snapshots.test.ts covers the other roles' shared handler.
-  const distinct = tables.filter((mark) => !mark.endsWith(' snapshotReadFailed') || mark.includes(' leader '))
-  return [...distinct, ...crashes, ...during, ...faults, 'pause', ...STATES]
+  return [...tables, ...crashes, ...during, ...faults, 'pause', ...STATES]
 }
