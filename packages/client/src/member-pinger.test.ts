@@ -80,3 +80,19 @@ it('moves no further than to the leader if every write takes seconds', async () 
   const writesAt = (endpoint: string) => cluster.member(endpoint).requests.filter(({ type }) => type === 'write').length
   expect({ other: writesAt('b:1'), leader: writesAt('c:1') }).toEqual({ other: 0, leader: 5 })
 })
+
+it.each([
+  ['the client cannot reach', { isSilent: true }],
+  ['is held up too', { pendingEntries: 1 }],
+])('stays with a follower through a stall, and reads from it, if the leader %s', async (_name, fault) => {
+  const { cluster, client, follower } = await atFollower()
+  cluster.leader = 'a:1'
+  Object.assign(cluster.member('c:1'), fault)
+  follower.script = ({ type }) => (type === 'write' ? { answerAfterMs: 3500 } : 'serve')
+  const write = client.put('k', 'w')
+  await cluster.clock.advanceAsync(3000)
+  await cluster.settle(client.get('other', { deadlineMs: 100 }))
+  await cluster.settle(write)
+  const callsAt = (endpoint: string) => cluster.member(endpoint).requests.filter(({ type }) => type !== 'status').length
+  expect({ other: callsAt('b:1'), leader: callsAt('c:1') }).toEqual({ other: 0, leader: 0 })
+})

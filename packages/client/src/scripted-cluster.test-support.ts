@@ -56,6 +56,8 @@ export class ScriptedMember {
   /** The leader in status responses. */
   leaderId: number | null = null
   role: MemberStatus['role'] = 'follower'
+  /** The entries in its log that are not committed. */
+  pendingEntries = 0
   script: (request: DecodedRequest) => Reaction = () => 'serve'
   hint: () => string = () => this.cluster.leader ?? ''
   welcome: Partial<Welcome> = {}
@@ -219,7 +221,11 @@ export class ScriptedMember {
       term: 1,
       leaderId: this.leaderId,
     }
-    const indexes = { commitIndex: stats.appliedIndex, appliedIndex: stats.appliedIndex, lastIndex: stats.appliedIndex }
+    const indexes = {
+      commitIndex: stats.appliedIndex,
+      appliedIndex: stats.appliedIndex,
+      lastIndex: stats.appliedIndex + this.pendingEntries,
+    }
     const { revision, keys, dataBytes, sessions, stateHash } = stats
     return { ...here, leaderAddress: this.hint(), ...indexes, ...none, revision, keys, dataBytes, sessions, stateHash }
   }
