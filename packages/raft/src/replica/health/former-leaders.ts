@@ -4,7 +4,8 @@ import type { SlownessPolicy } from './slowness.js'
 
 interface FormerLeader {
   term: number
-  /** Whether it became leader again within the cool-down of its previous term. */
+  sinceMs: number
+  /** Whether it became leader again within the cool-down of its previous term, and has not led for a whole cool-down since. */
   hasReturned: boolean
   coolsDownUntilMs: number
 }
@@ -27,9 +28,15 @@ export class FormerLeaders {
   follows(leaderId: MemberId, nowMs: number): void {
     const { term } = this.#core
     const record = this.#records.get(leaderId)
-    const coolsDownUntilMs = nowMs + this.#policy.coolDownMs
-    if (record?.term === term) record.coolsDownUntilMs = coolsDownUntilMs
-    else this.#records.set(leaderId, { term, hasReturned: nowMs < (record?.coolsDownUntilMs ?? -Infinity), coolsDownUntilMs })
+    const { coolDownMs } = this.#policy
+    const coolsDownUntilMs = nowMs + coolDownMs
+    if (record?.term === term) {
+      record.coolsDownUntilMs = coolsDownUntilMs
+      record.hasReturned &&= nowMs - record.sinceMs < coolDownMs
+    } else {
+      const hasReturned = nowMs < (record?.coolsDownUntilMs ?? -Infinity)
+      this.#records.set(leaderId, { term, sinceMs: nowMs, hasReturned, coolsDownUntilMs })
+    }
   }
 
   /** Called on a leader after each measurement window. Restarts the cool-down of a barred peer that is not healthy. */

@@ -26,7 +26,8 @@ it('hands over to a member that reaches more voters, although it loses one', asy
   expect(await afterBreaking(5, links)).toEqual({ elected: [1], leaderless: 1 })
 })
 
-it('returns leadership to a member in a crash loop only once, and again when it has become stable', async () => {
+/** Restarts the only member that reaches all others, once in each period. */
+async function restartingEvery(periodMs: number, rounds: number) {
   const cluster = await TestReplicas.open(5)
   const unstable = await cluster.leader()
   await cluster.clock.advanceAsync(1000)
@@ -34,12 +35,26 @@ it('returns leadership to a member in a crash loop only once, and again when it 
   cluster.network.addFilter(({ from, to }) => ![from, to].includes(remote?.id ?? from) || [from, to].includes(unstable.id))
   let elections = 0
   for (const { replica } of others) replica.on('role', ({ role }) => void (role === 'leader' && elections++))
-  for (let round = 0; round < 12; round++) {
+  for (let round = 0; round < rounds; round++) {
     await cluster.crash(unstable)
     await cluster.clock.advanceAsync(1000)
     await cluster.restart(unstable)
-    await cluster.clock.advanceAsync(6000)
+    await cluster.clock.advanceAsync(periodMs - 1000)
   }
+  return { cluster, unstable, elections }
+}
+
+it('returns leadership at once to a member that had led for a whole cool-down', async () => {
+  const { cluster, unstable } = await restartingEvery(45_000, 1)
+  await cluster.crash(unstable)
+  await cluster.clock.advanceAsync(1000)
+  await cluster.restart(unstable)
+  await cluster.clock.advanceAsync(10_000)
+  expect(unstable.replica.role).toBe('leader')
+})
+
+it('returns leadership to a member in a crash loop only once, and again when it has become stable', async () => {
+  const { cluster, unstable, elections } = await restartingEvery(7000, 12)
   expect(elections).toBe(2)
   await cluster.clock.advanceAsync(35_000)
   expect(unstable.replica.role).toBe('leader')
