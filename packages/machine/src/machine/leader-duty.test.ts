@@ -102,6 +102,17 @@ it.each([{ persistent: true }, { persistent: false }])('gives up history before 
   expect(await churnUnderQuota(500_000, {}, persistent)).toEqual({ exceedsQuota: false, hasCompacted: true, warnings })
 })
 
+it('keeps a little history while the keys use nearly all of the quota, so that they can be listed', async () => {
+  const { clock, machine, duty, replica } = member([], { quotaBytes: QUOTA_BYTES }, 2, false)
+  duty.start(replica)
+  for (let at = 0; at < 96; at++) machine.run(put(`fixed/${at}`, 'x'.repeat(10_000)))
+  for (let at = 0; at < 50; at++) {
+    machine.run(put('counter', String(at)))
+    await clock.advanceAsync(100)
+  }
+  expect(machine.history.compactedRevision).toBe(0)
+})
+
 it.each([
   { keyBytes: 500_000, options: { hasAutoCompaction: true } },
   { keyBytes: 500_000, options: { maxHistoryBytes: 10 * QUOTA_BYTES } },

@@ -61,7 +61,8 @@ function crowdsQuota({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes =
   const { usedBytes } = machine
   // Revisions can share bytes on disk, which the history's size counts each time.
   const historyBytes = Math.min(usedBytes, machine.query({ type: 'stats' }).historyBytes)
-  return historyBytes > Math.max(0, FREE_SHARE * quotaBytes - usedBytes) && usedBytes - historyBytes < quotaBytes
+  const roomBytes = (machine.noSpace ? FREE_SHARE : 1) * quotaBytes - usedBytes
+  return historyBytes > Math.max(0, roomBytes) && usedBytes - historyBytes < quotaBytes
 }
 
 const compact = (replica: LeaderDutyReplica, revision: number): Promise<unknown> =>
