@@ -9,9 +9,25 @@ const MIB = 1024 * 1024
 /** `roomBytes` is what can really be written, and `freeBytes` is what the file system reports. */
 function setUp(disk: { freeBytes: number; roomBytes: number }) {
   const clock = new ManualClock()
-  const world = { ...disk, leastBytes: MIB, stateBytes: 60 * MIB, appliedIndex: 0, reads: 0, writes: 0, warnings: [] as string[] }
+  const world = {
+    ...disk,
+    leastBytes: MIB,
+    stateBytes: 60 * MIB,
+    logBytes: 0,
+    appliedIndex: 0,
+    reads: 0,
+    writes: 0,
+    warnings: [] as string[],
+  }
   const warn = ({ message }: BalsaError) => void world.warnings.push(message)
-  const copies = new CopySpace({ space: world, applyLoop: world, clock, measure: async () => (world.reads++, world.stateBytes), warn })
+  const copies = new CopySpace({
+    space: world,
+    applyLoop: world,
+    storage: world,
+    clock,
+    measure: async () => (world.reads++, world.stateBytes),
+    warn,
+  })
   const write = async () => {
     world.writes++
     if (world.stateBytes > world.roomBytes) throw new BalsaError('DISK_FULL', 'no space')
@@ -51,6 +67,7 @@ it('writes the copy once the state has shrunk', async () => {
 it('demands room for new writes once they have filled the disk during a transfer, but not when they have stopped', async () => {
   const { world, clock, copies, attempt, attemptFor } = setUp({ freeBytes: 70 * MIB, roomBytes: Infinity })
   expect(await attempt()).toBe('written')
+  world.logBytes += 5 * MIB
   copies.filled()
   world.freeBytes = 70 * MIB
   await attemptFor(600_000)
@@ -60,9 +77,11 @@ it('demands room for new writes once they have filled the disk during a transfer
 })
 
 it('writes the copy again once another program has returned the space that it took during a transfer', async () => {
-  const { world, copies, attempt } = setUp({ freeBytes: 80_000 * MIB, roomBytes: Infinity })
+  const { world, copies, attempt } = setUp({ freeBytes: 100 * MIB, roomBytes: Infinity })
   expect(await attempt()).toBe('written')
+  world.logBytes += 1000
   copies.filled()
+  world.freeBytes = 100 * MIB
   world.appliedIndex++
   expect(await attempt()).toBe('written')
 })
@@ -71,6 +90,7 @@ it('demands more room after each further transfer that has filled the disk', asy
   const { world, copies, attempt, attemptFor } = setUp({ freeBytes: 150 * MIB, roomBytes: Infinity })
   for (let fill = 0; fill < 2; fill++) {
     expect(await attempt()).toBe('written')
+    world.logBytes += 15 * MIB
     copies.filled()
     world.freeBytes = 150 * MIB
   }

@@ -16,6 +16,7 @@ interface CopyParts {
   readonly space: Pick<SpaceKeeper, 'freeBytes' | 'leastBytes'> | undefined
   readonly clock: Clock
   readonly applyLoop: { readonly appliedIndex: number }
+  readonly storage: { readonly logBytes: number }
   /** Reads a snapshot of the state without storing it, and resolves to its size. */
   measure(): Promise<number>
   readonly warn: (error: BalsaError) => void
@@ -40,8 +41,8 @@ export class CopySpace {
   readonly #parts: CopyParts
   /** Null unless the last attempt ran out of space. */
   #failure: Failure | null = null
-  /** The size of the last copy, and the free space that it left. */
-  #written = { copyBytes: 0, spareBytes: 0 }
+  /** The size of the last copy, the free space that it left, and the size of the log at that time. */
+  #written = { copyBytes: 0, spareBytes: 0, logBytes: 0 }
   #fills = 0
   #applied = { index: 0, atMs: 0 }
 
@@ -57,7 +58,7 @@ export class CopySpace {
     try {
       const meta = await write()
       this.#failure = null
-      this.#written = { copyBytes: meta.sizeBytes, spareBytes: this.#freeBytes }
+      this.#written = { copyBytes: meta.sizeBytes, spareBytes: this.#freeBytes, logBytes: this.#parts.storage.logBytes }
       return meta
     } catch (cause) {
       if (this.#parts.space === undefined || !isDiskFull(cause)) throw cause
@@ -67,11 +68,15 @@ export class CopySpace {
     }
   }
 
-  /** Called if the disk fills while a copy is being sent. The margin starts low, because another program may have filled it. */
+  /**
+   * Called if the disk fills while a copy is being sent. The margin follows the log's growth since the copy was written, because another
+   * program may have filled the disk. It doubles with each fill, because the state machine's files grow too.
+   */
   filled(): void {
-    const { copyBytes, spareBytes } = this.#written
+    const { copyBytes, spareBytes, logBytes } = this.#written
     if (copyBytes === 0) return
-    this.#fail({ copyBytes, marginBytes: Math.min(2 * spareBytes, copyBytes * 2 ** this.#fills++), isReported: true })
+    const grownBytes = Math.max(0, this.#parts.storage.logBytes - logBytes)
+    this.#fail({ copyBytes, marginBytes: 2 * Math.min(spareBytes, grownBytes * 2 ** ++this.#fills), isReported: true })
   }
 
   #fail(facts: Omit<Failure, 'pauseMs' | 'atMs'>, cause?: unknown): BalsaError {
