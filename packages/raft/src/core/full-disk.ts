@@ -7,6 +7,9 @@ import { mayLead, startTransfer } from './transfer.js'
 /** The `ref` of a transfer that no caller waits for. Callers' refs start at 1. */
 export const NO_CALLER = 0
 
+/** A member that lacks the space to copy its state hands over at most once in this many election timeouts, because all may lack it. */
+const SPACE_TRANSFER_TIMEOUTS = 1200
+
 /** Whether the peer can become leader. A peer with a full disk reports itself as slow, so if all are full, the leader stays. */
 export const canTakeOver = (state: CoreState, peer: Progress): boolean =>
   mayLead(state, peer.id) && peer.health !== 'slow' && isReachable(state, peer)
@@ -28,4 +31,17 @@ export function fullDiskRefusal(state: CoreState, leadership: Leadership): 'NO_S
 export function transferIfFull(state: CoreState, leadership: Leadership, peer: Progress): void {
   if (!state.isDiskFull || leadership.transfer !== null || peer.matchIndex < state.commitIndex || !canTakeOver(state, peer)) return
   startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target: peer.id })
+}
+
+/**
+ * Transfers leadership because the copy of the state that a peer needs does not fit on this disk. Peers do not report their free space, so
+ * leadership passes in the order of the ids, until it reaches a member with space or returns to this one.
+ */
+export function transferForSpace(state: CoreState, leadership: Leadership): void {
+  if (leadership.transfer !== null || state.nowMs < state.nextSpaceTransferMs) return
+  const able = leadership.peers.filter((peer) => peer.state === 'replicate' && canTakeOver(state, peer)).sort((a, b) => a.id - b.id)
+  const target = able.find(({ id }) => id > state.id) ?? able[0]
+  if (target === undefined) return
+  state.nextSpaceTransferMs = state.nowMs + SPACE_TRANSFER_TIMEOUTS * state.options.electionTimeoutMs
+  startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target: target.id })
 }

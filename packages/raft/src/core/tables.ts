@@ -12,6 +12,7 @@ import {
   handleLeaderDisconnect,
 } from './election.js'
 import { handleAppend, handleCommitHint, handleHeartbeat } from './follower.js'
+import { transferForSpace } from './full-disk.js'
 import { handleLeaderPersisted, propose, tickLeader } from './leader.js'
 import type { Message, MessageType } from './messages.js'
 import type { Progress } from './progress.js'
@@ -155,9 +156,10 @@ export const inputTable: InputTable = {
     snapshotRead: forPeer((state, _leadership, progress, input) => handleSnapshotRead(state, progress, input)),
     snapshotOpened: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOpened(state, progress, meta)),
     snapshotOffered: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOpened(state, progress, meta)),
-    snapshotReadFailed: forPeer((state, _leadership, progress, { reason = 'the snapshot could not be read' }) =>
-      handleSnapshotFailed(state, progress, reason),
-    ),
+    snapshotReadFailed: forPeer((state, leadership, progress, { reason = 'the snapshot could not be read', needsSpace }) => {
+      handleSnapshotFailed(state, progress, reason)
+      if (needsSpace === true) transferForSpace(state, leadership)
+    }),
     chunkStored: ignore,
   },
 }

@@ -45,16 +45,34 @@ describe('a machine on disk without space for a copy', () => {
       snapshots,
       samplesSpace: true,
     })
+    const term = leader.life?.core?.term ?? 0
     for (const { disk } of [leader, third]) disk.capacityBytes = disk.fileBytes + 150_000
     cluster.revive(receiver)
     for (let write = 0; write < 60; write++) {
       await cluster.until(10_000)
       expect(await cluster.write(1, 20, [leader, third]), `write ${write}`).toBe(true)
     }
+    // Each of the two hands over at most once in five minutes.
+    expect(leader.life?.core?.term).toBeLessThanOrEqual(term + 6)
+    cluster.world.tables.addTo(coverage)
+    expect(coverage.count('input leader snapshotReadFailed')).toBeGreaterThan(0)
     expect(coverage.count('disk write ENOSPC')).toBeLessThanOrEqual(10)
     expect(Math.min(leader.disk.freeBytes, third.disk.freeBytes)).toBeGreaterThan(100_000)
     for (const member of cluster.members) cluster.heal(member)
     expect(await converges(10 * MINUTE_MS)).toBe(true)
+  })
+
+  it.each([3, 5])('hands over until it reaches the one member of %i that has space', async (founders) => {
+    const snapshots = { maxLogBytes: 600, trailingEntries: 0 }
+    const plan = { kind: 'disk', founders, stateBytes: 200_000, snapshots, samplesSpace: true } as const
+    const { cluster, leader, receiver, converges } = await withOneBehind(plan)
+    const others = cluster.members.filter((member) => member !== leader && member !== receiver)
+    // It comes last in the order of the handovers.
+    const spacious = others.findLast(({ id }) => id < leader.id) ?? others.at(-1)
+    for (const member of [leader, ...others]) if (member !== spacious) member.disk.capacityBytes = member.disk.fileBytes + 150_000
+    cluster.revive(receiver)
+    expect(await converges(MINUTE_MS)).toBe(true)
+    expect(cluster.leader()?.id).toBe(spacious?.id)
   })
 
   it('fills each disk at most once if the copy fits, but the writes during its transfer do not', async () => {

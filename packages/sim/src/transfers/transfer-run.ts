@@ -190,7 +190,7 @@ export class TransferRun {
       this.#note(`stays ${fate}`, names([member]))
       if (fate === 'well') quorum.push(member)
       else if (fate === 'down') this.#damage.crash(member)
-      else if (fate === 'full') await this.#fillDisk(member)
+      else if (fate === 'full') member.diskConditions.full = true
       else cluster.cutOff(member, fate === 'deaf')
     }
     this.#note('freeze', names(quorum))
@@ -201,12 +201,6 @@ export class TransferRun {
     if (isLast || this.#random.bool(0.3)) await this.#commit(quorum)
     this.#restore(cluster.members)
     cluster.lane.heal()
-  }
-
-  /** A leader learns from its next write that its disk is full, and only then makes way for a member that has space for a copy. */
-  async #fillDisk(member: SimMember): Promise<void> {
-    member.diskConditions.full = true
-    if (member.life?.core?.role === 'leader') await this.#cluster.write(1, 20, [member])
   }
 
   #restore(members: readonly SimMember[]): void {

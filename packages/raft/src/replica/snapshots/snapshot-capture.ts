@@ -4,7 +4,8 @@ import type { StateMachine } from '../../ports/state-machine.js'
 import { isBytes, stopped } from '../calls/calls.js'
 import { snapshotFailure } from '../apply/machine-failure.js'
 
-const MAX_BYTES_PER_ITERATION = 1024 * 1024
+/** The most bytes of one snapshot to read or send per event-loop iteration: a millisecond or two of encoding, checksums and writes. */
+export const MAX_BYTES_PER_ITERATION = 1024 * 1024
 
 /** Captures the state by requesting the first chunk now. A generator runs only on that request, and would otherwise see a later state. */
 export function captureSnapshot<Result>(

@@ -59,7 +59,7 @@ it('closes a snapshot that opens after the core has closed its handle', async ()
 it('tells the core why an opening failed', async () => {
   const { failures, world, open } = setUp()
   world.snapshot = Promise.reject(new BalsaError('NO_SPACE', 'no room'))
-  expect(await open(peer)).toEqual([{ type: 'snapshotReadFailed', peer, reason: 'no room' }])
+  expect(await open(peer)).toEqual([{ type: 'snapshotReadFailed', peer, reason: 'no room', needsSpace: true }])
   expect(failures).toEqual([])
 })
 
@@ -122,7 +122,7 @@ it('reports an unreadable snapshot to the core only once, and fails on a disk er
   bytes.read = () => Promise.reject(new BalsaError('IO_ERROR', 'bad sector'))
   read(0, 5, other)
   await clock.advanceAsync(0)
-  expect(inputs).toEqual([{ type: 'snapshotReadFailed', peer, reason: 'gone' }])
+  expect(inputs).toEqual([{ type: 'snapshotReadFailed', peer, reason: 'gone', needsSpace: false }])
   expect(failures).toMatchObject([{ code: 'IO_ERROR' }])
 })
 

@@ -5,6 +5,7 @@ import { BalsaError } from '../../base/errors.js'
 import type { Clock } from '../../ports/clock.js'
 import type { MemberId } from '../../base/types.js'
 import { RateLimiter } from './rate-limiter.js'
+import { MAX_BYTES_PER_ITERATION } from './snapshot-capture.js'
 import type { OpenSnapshot } from './snapshot-opening.js'
 
 type SnapshotRead = Effects['snapshotReads'][number]
@@ -19,9 +20,6 @@ export interface TransferHooks {
   failed(error: unknown): void
   track(work: Promise<unknown>): void
 }
-
-/** The most bytes sent to one peer per event-loop iteration: a millisecond or two of encoding, checksums and socket writes. */
-const MAX_BYTES_PER_ITERATION = 1024 * 1024
 
 interface Handle {
   readonly peer: MemberId
@@ -98,8 +96,9 @@ export class SnapshotSender {
   }
 
   #failed(handle: Handle, error: unknown): void {
-    if (!(error instanceof BalsaError) || error.family === 'fatal') this.#hooks.failed(error)
-    else if (!this.#isClosed(handle)) this.#hooks.input({ type: 'snapshotReadFailed', peer: handle.peer, reason: error.message })
+    if (!(error instanceof BalsaError) || error.family === 'fatal') return this.#hooks.failed(error)
+    if (this.#isClosed(handle)) return
+    this.#hooks.input({ type: 'snapshotReadFailed', peer: handle.peer, reason: error.message, needsSpace: error.code === 'NO_SPACE' })
   }
 
   /** Runs for as long as the queue holds a chunk. */
