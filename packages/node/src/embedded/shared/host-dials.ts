@@ -34,6 +34,8 @@ interface Dial {
 }
 
 export class HostDials {
+  /** The most stores for which this process has searched at once. It multiplies a claim's time, because the claimant starts as many. */
+  stores = 1
   readonly #sockets: SocketsDirectory
   readonly #role: OpenerRole
   readonly #dials = new Map<string, Dial>()
@@ -79,7 +81,7 @@ export class HostDials {
   get starter(): SocketEntry | undefined {
     const living = this.#living()
     const claims = living.filter(({ entry }) => isClaim(entry))
-    const limitMs = CLAIM_MS * 2 ** Math.max(0, claims.length - 1)
+    const limitMs = this.stores * CLAIM_MS * 2 ** Math.max(0, claims.length - 1)
     return (claims.length > 0 ? claims : living).find(({ awaitedMs }) => awaitedMs < limitMs)?.entry
   }
 

@@ -32,9 +32,9 @@ afterEach(async () => {
   await rm(sockets.dataDir, { recursive: true })
 })
 
-async function open(role: OpenerRole = 'app', openTimeoutMs = 60_000): Promise<MemberLink | null> {
+async function open(role: OpenerRole = 'app', openTimeoutMs = 60_000, { dataDir } = sockets): Promise<MemberLink | null> {
   const context = { signal: new AbortController().signal, logger: undefined, warn: () => undefined }
-  const link = await MemberLink.open(readStoreOptions({ dataDir: sockets.dataDir, openTimeoutMs }), context, role, false)
+  const link = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs }), context, role, false)
   cleanUps.push(() => link?.close())
   return link
 }
@@ -77,6 +77,17 @@ it('waits for a claim for a bounded time, and twice as long for the next', async
     expect(pauses).toBe(limit)
   }
   await expect(open('app', 1)).rejects.toThrow('which is starting the store')
+  expect(starts).not.toHaveBeenCalled()
+})
+
+it('gives a claimant more time if it has several stores to start', async () => {
+  const second = await SocketsDirectory.create(await temporaryDirectory())
+  cleanUps.push(
+    () => rm(second.dataDir, { recursive: true }),
+    () => second.close(),
+  )
+  for (const store of [sockets, second]) cleanUps.push((await claimStart(store, OTHER, () => true)) ?? (() => undefined))
+  await Promise.all([sockets, second].map((store) => expect(open('app', 1500, store)).rejects.toThrow('which is starting the store')))
   expect(starts).not.toHaveBeenCalled()
 })
 

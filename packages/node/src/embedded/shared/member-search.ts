@@ -41,6 +41,7 @@ export interface SearchPlan {
 }
 
 export class MemberSearch {
+  static #running = 0
   readonly #plan: SearchPlan
   readonly #departed: Route | null
   readonly #dials: HostDials
@@ -74,14 +75,17 @@ export class MemberSearch {
   async run(): Promise<Route> {
     const { signal } = this.#plan.context
     signal.addEventListener('abort', this.#dials.wake)
+    MemberSearch.#running++
     try {
       for (;;) {
+        this.#dials.stores = Math.max(this.#dials.stores, MemberSearch.#running)
         const route = await this.#poll().catch((cause: unknown) => this.#tolerate(cause))
         if (route !== null) return route
         this.#checkTime()
         await this.#dials.pause(this.#awaited === undefined || this.#awaited.as === 'successor' ? 'fast' : 'slow')
       }
     } finally {
+      MemberSearch.#running--
       signal.removeEventListener('abort', this.#dials.wake)
       this.#dials.reset()
     }
