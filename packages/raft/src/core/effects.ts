@@ -63,7 +63,7 @@ export type Input =
   | { readonly type: 'snapshotOpened'; readonly peer: MemberId; readonly meta: SnapshotMeta }
   /** The former name of `snapshotOpened`. */
   | { readonly type: 'snapshotOffered'; readonly peer: MemberId; readonly meta: SnapshotMeta }
-  /** The snapshot for this peer could not be opened or read, so the transfer must restart. `needsSpace`: its copy does not fit on the disk. */
+  /** The snapshot for this peer could not be opened or read, so the transfer must restart. `needsSpace`: its copy does not fit. */
   | { readonly type: 'snapshotReadFailed'; readonly peer: MemberId; readonly reason?: string; readonly needsSpace?: boolean }
   /** The result of a snapshotChunk effect that did not complete the file. The next chunk must start at `nextOffset`. */
   | { readonly type: 'chunkStored'; readonly meta: SnapshotMeta; readonly nextOffset: number }

@@ -190,7 +190,7 @@ export class TransferRun {
       this.#note(`stays ${fate}`, names([member]))
       if (fate === 'well') quorum.push(member)
       else if (fate === 'down') this.#damage.crash(member)
-      else if (fate === 'full') member.diskConditions.full = true
+      else if (fate === 'full') await this.#fillDisk(member)
       else cluster.cutOff(member, fate === 'deaf')
     }
     this.#note('freeze', names(quorum))
@@ -201,6 +201,12 @@ export class TransferRun {
     if (isLast || this.#random.bool(0.3)) await this.#commit(quorum)
     this.#restore(cluster.members)
     cluster.lane.heal()
+  }
+
+  /** A write makes a full leader hand over at once. For lack of space for a copy alone, it does so only once in five minutes. */
+  async #fillDisk(member: SimMember): Promise<void> {
+    member.diskConditions.full = true
+    if (member.life?.core?.role === 'leader') await this.#cluster.write(1, 20, [member])
   }
 
   #restore(members: readonly SimMember[]): void {
