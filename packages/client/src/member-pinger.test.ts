@@ -96,3 +96,13 @@ it.each([
   const callsAt = (endpoint: string) => cluster.member(endpoint).requests.filter(({ type }) => type !== 'status').length
   expect({ other: callsAt('b:1'), leader: callsAt('c:1') }).toEqual({ other: 0, leader: 0 })
 })
+
+it.each([1000, 3000])('leaves a broken follower for another if it cannot reach the leader, with deadlines of %i ms', async (deadlineMs) => {
+  const { cluster, client, follower } = await atFollower()
+  cluster.leader = 'b:1'
+  cluster.member('c:1').isSilent = true
+  follower.script = ({ type }) => (type === 'status' ? 'serve' : 'ignore')
+  const write = (): Promise<unknown> => client.put('k', 'w', { deadlineMs }).catch(write)
+  await cluster.clock.settled(write(), 7000)
+  expect(cluster.value('k')).toBe('w')
+})

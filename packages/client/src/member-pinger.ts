@@ -68,7 +68,11 @@ export class MemberPinger {
 
   /** Whether the member has long served no read, or no write, that needs a quorum. */
   get isUnserved(): boolean {
-    const limitMs = Math.max(UNSERVED_TIMEOUTS * this.#attemptTimeoutMs, this.#connection.commandBytes / MIN_BYTES_PER_MS)
+    return this.isUnservedFor(UNSERVED_TIMEOUTS)
+  }
+
+  isUnservedFor(timeouts: number): boolean {
+    const limitMs = Math.max(timeouts * this.#attemptTimeoutMs, this.#connection.commandBytes / MIN_BYTES_PER_MS)
     return Math.max(this.#waits.read.totalMs, this.#waits.write.totalMs) >= limitMs && !this.#connection.isReceiving
   }
 
