@@ -136,14 +136,16 @@ describe('local snapshots', () => {
     expect(await snapshotFiles(disk)).toHaveLength(1)
   })
 
-  it('frees a shared file at once, although a later write is waiting, as it would for that space', async () => {
+  it('frees a shared file with its last read, although a later write is waiting, as it would for that space', async () => {
     const disk = new MemoryFileSystem()
     const { snapshots } = await openStorage(disk)
     const shared = snapshots.share(await snapshots.write(describeSnapshot(2, 1), chunksOf(BYTES)))
     await snapshots.write(describeSnapshot(3, 1), chunksOf(BYTES))
     disk.beforeSync = () => new Promise(() => undefined)
     void snapshots.write(describeSnapshot(4, 1), chunksOf(BYTES))
+    const reading = shared.read(10, 10)
     shared.close()
+    expect(await reading).toHaveLength(10)
     await expect.poll(() => snapshotFiles(disk)).not.toContain('snapshot-0000000000000002-0000000000000001.snap')
   })
 

@@ -98,7 +98,7 @@ export class FileSnapshotStore implements SnapshotStore {
   readonly #received = new Map<string, SnapshotMeta>()
   /** The metadata of the reference file for each state that a peer sent directly (not as a snapshot file), by file name. */
   readonly #adopted = new Map<string, SnapshotMeta>()
-  /** Serializes all changes to the files, except the removal of a file that is no longer shared. */
+  /** Serializes all changes to the files, except the removal of an older file after its last reader. */
   #lastOperation: Promise<unknown> = Promise.resolve()
   #removals: Promise<void> = Promise.resolve()
   #extension: 'snap' | 'snapshot' = 'snap'
@@ -284,7 +284,7 @@ export class FileSnapshotStore implements SnapshotStore {
         await handle.close()
       }
     } finally {
-      snapshot.readers -= 1
+      this.#release(snapshot)
     }
   }
 
@@ -311,7 +311,7 @@ export class FileSnapshotStore implements SnapshotStore {
         await handle.close()
       }
     } finally {
-      snapshot.readers -= 1
+      this.#release(snapshot)
     }
   }
 
@@ -328,13 +328,17 @@ export class FileSnapshotStore implements SnapshotStore {
       throw new BalsaError('UNAVAILABLE', `${snapshot.path} is damaged, and is written again from the live state`)
     }
     const close = (): void => {
-      if (isOpen) snapshot.readers -= 1
+      if (isOpen) this.#release(snapshot)
       isOpen = false
-      if (snapshot === this.#installed.at(-1)) return
-      // Do not queue behind a write, which may be waiting for this file's space. If the removal fails, the next start repeats it.
-      this.#removals = Promise.allSettled([this.#removals, this.#removeUnread()]).then(() => undefined)
     }
     return { read, close }
+  }
+
+  /** Ends one reader's use of the file, and deletes an older snapshot with its last reader. */
+  #release(snapshot: InstalledSnapshot): void {
+    if (--snapshot.readers > 0 || snapshot === this.#installed.at(-1)) return
+    // Do not queue behind a write, which may be waiting for this file's space. If the removal fails, the next start repeats it.
+    this.#removals = Promise.allSettled([this.#removals, this.#removeUnread()]).then(() => undefined)
   }
 
   /** Verifies the file's checksum. Otherwise the leader would resend a corrupt file forever, and the follower would reject it each time. */

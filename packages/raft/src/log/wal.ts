@@ -33,8 +33,8 @@
  *  - a batch or marker with a higher number follows, because that was written after the invalid batch was synced, or
  *  - the file is shorter than its header says.
  *
- * After each fsync that no queued batch follows, a sync marker is written before the acknowledgement. One is also written before the log
- * takes a new segment. The marker is not synced, because that would double the cost. So:
+ * After each fsync that no queued batch follows, a sync marker is written before the acknowledgement. One is also written when a segment
+ * is full. The marker is not synced, because that would double the cost. So:
  *
  *  - After a process crash the marker is always there, and corruption of the last acknowledged batch is detected.
  *  - After a power loss, a marker that the kernel had not written back (within 30 s by Linux's default) is missing. Only then does
