@@ -208,7 +208,7 @@ const STATE: Field = {
     health: 'value',
     isDiskStalled: 'value',
     pendingTransfer: TRANSFER,
-    nextSpaceTransferMs: { leftOut: 'It has no effect unless the driver reports a lack of space, and no search does.' },
+    spaceTransfer: { leftOut: 'It has no effect unless the driver reports a lack of space, and no search does.' },
     $restoredTerm: 'value',
     $hardStateDirty: 'value',
     $durableTerm: 'value',

@@ -1,5 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
+import { asIndex, asMemberId } from '../base/types.js'
+import {
+  ackFrom,
+  heartbeatAnswer,
+  heartbeatFrom,
+  IsolatedCore,
+  refusalFrom,
+  snapshotOf,
+} from '../testing/core/isolated-core.test-support.js'
 import type { Message } from './messages.js'
 
 describe('a full disk', () => {
@@ -21,5 +29,31 @@ describe('a full disk', () => {
     node.propose('b')
     expect(node.last('timeoutNow').to).toBe(3)
     expect(node.proposals).toMatchObject([{ refused: 'NO_SPACE' }, { refused: 'TRANSFER_IN_PROGRESS' }])
+  })
+})
+
+describe('a copy of the state that does not fit', () => {
+  /** Returns the targets of the handovers that a failed copy causes, `afterMs` after the last one. */
+  function failCopy(node: IsolatedCore, afterMs: number, responding: readonly number[]) {
+    node.tick(afterMs)
+    for (const id of responding) node.receive(heartbeatAnswer(id, node.core.term))
+    node.outbox()
+    node.step({ type: 'snapshotReadFailed', peer: asMemberId(2), needsSpace: true })
+    return node.outbox().flatMap(({ type, to }) => (type === 'timeoutNow' ? [to] : []))
+  }
+
+  it('makes the leader hand over once in five minutes, each time to the next voter', () => {
+    const node = new IsolatedCore({ checkQuorum: false }).lead()
+    for (const id of [2, 3]) node.receive(ackFrom(id, 1, 1))
+    expect([0, 60_000, 240_000, 300_000].map((afterMs) => failCopy(node, afterMs, [2, 3]))).toEqual([[2], [], [3], [2]])
+  })
+
+  it('causes no handover while another peer receives a snapshot', () => {
+    const node = new IsolatedCore({ checkQuorum: false, log: [1, 1, 1, 1, 1] }).lead()
+    node.receive(ackFrom(2, 2, 6))
+    node.step({ type: 'applied', index: asIndex(6) })
+    node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(5) })
+    node.receive(refusalFrom(3, 2, 5, { from: 3, last: 2 }))
+    expect(failCopy(node, 0, [2, 3])).toEqual([])
   })
 })

@@ -35,13 +35,18 @@ export function transferIfFull(state: CoreState, leadership: Leadership, peer: P
 
 /**
  * Transfers leadership because the copy of the state that a peer needs does not fit on this disk. Peers do not report their free space, so
- * leadership passes in the order of the ids, until it reaches a member with space or returns to this one.
+ * leadership passes in the order of the ids, until it reaches a member with space or returns to this one. The next attempt begins after the
+ * last target, which may have failed to win.
  */
 export function transferForSpace(state: CoreState, leadership: Leadership): void {
-  if (leadership.transfer !== null || state.nowMs < state.nextSpaceTransferMs) return
-  const able = leadership.peers.filter((peer) => peer.state === 'replicate' && canTakeOver(state, peer)).sort((a, b) => a.id - b.id)
-  const target = able.find(({ id }) => id > state.id) ?? able[0]
+  const { peers, transfer } = leadership
+  const last = state.spaceTransfer ?? { target: state.id, atMs: -Infinity }
+  if (transfer !== null || state.nowMs - last.atMs < SPACE_TRANSFER_TIMEOUTS * state.options.electionTimeoutMs) return
+  // A handover would abort the snapshot that another peer is receiving, and the end of that transfer frees space.
+  if (peers.some(({ snapshot }) => snapshot?.phase === 'sending')) return
+  const able = peers.filter((peer) => peer.matchIndex >= state.commitIndex && canTakeOver(state, peer)).sort((a, b) => a.id - b.id)
+  const target = (able.find(({ id }) => id > last.target) ?? able[0])?.id
   if (target === undefined) return
-  state.nextSpaceTransferMs = state.nowMs + SPACE_TRANSFER_TIMEOUTS * state.options.electionTimeoutMs
-  startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target: target.id })
+  state.spaceTransfer = { target, atMs: state.nowMs }
+  startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target })
 }

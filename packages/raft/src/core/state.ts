@@ -156,8 +156,8 @@ export class CoreState {
   abstainsUntilMs = -Infinity
   /** The transfer for which this member stepped down, kept until it learns who the new leader is. */
   pendingTransfer: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
-  /** The earliest time at which this member may hand over again because a copy of its state does not fit. */
-  nextSpaceTransferMs = -Infinity
+  /** This member's last handover because a copy of its state did not fit. */
+  spaceTransfer: { readonly target: MemberId; readonly atMs: number } | null = null
 
   // Writes, and the messages that wait for them.
   #restoredTerm: Term | null
