@@ -97,6 +97,15 @@ it('demands more room after each further transfer that has filled the disk', asy
   await attemptFor(60_000)
 })
 
+it('stops writing the copy if the files of the state machine keep filling the disk', async () => {
+  const { world, copies, attempt } = setUp({ freeBytes: 100 * MIB, roomBytes: Infinity })
+  while (world.writes < 20 && (await attempt()) === 'written') {
+    copies.filled()
+    world.freeBytes = 100 * MIB
+  }
+  expect(world.writes).toBe(5)
+})
+
 it('tries ever more rarely under a quota that the report does not show', async () => {
   const { world, clock, attempt, attemptFor } = setUp({ freeBytes: Infinity, roomBytes: 40 * MIB })
   await attemptFor(3_600_000)

@@ -75,7 +75,7 @@ export class CopySpace {
   filled(): void {
     const { copyBytes, spareBytes, logBytes } = this.#written
     if (copyBytes === 0) return
-    const grownBytes = Math.max(0, this.#parts.storage.logBytes - logBytes)
+    const grownBytes = Math.max(this.#parts.space?.leastBytes ?? 0, this.#parts.storage.logBytes - logBytes)
     this.#fail({ copyBytes, marginBytes: 2 * Math.min(spareBytes, grownBytes * 2 ** ++this.#fills), isReported: true })
   }
 
