@@ -102,8 +102,8 @@ it.each([{ persistent: true }, { persistent: false }])('gives up history before 
   expect(await churnUnderQuota(500_000, {}, persistent)).toEqual({ exceedsQuota: false, hasCompacted: true, warnings })
 })
 
-it('keeps a little history while the keys use nearly all of the quota, so that they can be listed', async () => {
-  const { clock, machine, duty, replica } = member([], { quotaBytes: QUOTA_BYTES }, 2, false)
+it('keeps a little history while the keys use nearly all of the quota, until a follower refuses writes', async () => {
+  const { clock, machine, duty, replica } = member([], { quotaBytes: QUOTA_BYTES }, 7, false)
   duty.start(replica)
   for (let at = 0; at < 96; at++) machine.run(put(`fixed/${at}`, 'x'.repeat(10_000)))
   for (let at = 0; at < 50; at++) {
@@ -111,6 +111,9 @@ it('keeps a little history while the keys use nearly all of the quota, so that t
     await clock.advanceAsync(100)
   }
   expect(machine.history.compactedRevision).toBe(0)
+  machine.run({ type: 'alarm', raise: true, alarm: { kind: 'full', member: 2n } })
+  await clock.advanceAsync(1000)
+  expect(machine.history.compactedRevision).toBeGreaterThan(0)
 })
 
 it.each([

@@ -61,7 +61,9 @@ function crowdsQuota({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes =
   const { usedBytes } = machine
   // Revisions can share bytes on disk, which the history's size counts each time.
   const historyBytes = Math.min(usedBytes, machine.query({ type: 'stats' }).historyBytes)
-  const roomBytes = (machine.noSpace ? FREE_SHARE : 1) * quotaBytes - usedBytes
+  // Once writes are refused, every member must get below the lower limit.
+  const isRefusing = machine.noSpace || machine.alarms.some(({ kind }) => kind === 'full')
+  const roomBytes = (isRefusing ? FREE_SHARE : 1) * quotaBytes - usedBytes
   return historyBytes > Math.max(0, roomBytes) && usedBytes - historyBytes < quotaBytes
 }
 
