@@ -16,6 +16,8 @@ const SLOW_POLL_MS = 250
 const FAST_POLL_MS = 50
 /** A claim, or a host without the lock, is passed over after this long. Each further claim doubles that, as starts slow each other. */
 const CLAIM_MS = 1000
+/** Further stores add no time, so that a suspended claimant does not outlast the default `openTimeoutMs`. */
+const MAX_STORES = 15
 
 export interface Attachment {
   readonly entry: SocketEntry
@@ -81,7 +83,7 @@ export class HostDials {
   get starter(): SocketEntry | undefined {
     const living = this.#living()
     const claims = living.filter(({ entry }) => isClaim(entry))
-    const limitMs = this.stores * CLAIM_MS * 2 ** Math.max(0, claims.length - 1)
+    const limitMs = Math.min(this.stores, MAX_STORES) * CLAIM_MS * 2 ** Math.max(0, claims.length - 1)
     return (claims.length > 0 ? claims : living).find(({ awaitedMs }) => awaitedMs < limitMs)?.entry
   }
 
