@@ -106,3 +106,11 @@ it.each([1000, 3000])('leaves a broken follower for another if it cannot reach t
   await cluster.clock.settled(write(), 7000)
   expect(cluster.value('k')).toBe('w')
 })
+
+it('stays with a follower while a large write travels to the leader and back', async () => {
+  const { cluster, client, follower } = await atFollower()
+  cluster.leader = 'a:1'
+  follower.script = ({ type }) => (type === 'write' ? { answerAfterMs: 3600 } : 'serve')
+  await cluster.settle(client.put('k', new Uint8Array(1_000_000)))
+  expect(cluster.member('c:1').connectionsSeen).toBe(0)
+})

@@ -72,7 +72,8 @@ export class MemberPinger {
   }
 
   isUnservedFor(timeouts: number): boolean {
-    const limitMs = Math.max(timeouts * this.#attemptTimeoutMs, this.#connection.commandBytes / MIN_BYTES_PER_MS)
+    // A forwarded command travels to the leader, and back in the log.
+    const limitMs = Math.max(timeouts * this.#attemptTimeoutMs, (2 * this.#connection.commandBytes) / MIN_BYTES_PER_MS)
     return Math.max(this.#waits.read.totalMs, this.#waits.write.totalMs) >= limitMs && !this.#connection.isReceiving
   }
 
