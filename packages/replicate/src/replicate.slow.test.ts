@@ -136,6 +136,17 @@ describe('operations', { timeout: 60_000 }, () => {
     await expect(a.removeMember('c')).rejects.toMatchObject({ code: 'MEMBER_UNKNOWN' })
   })
 
+  it('opens a member with joinAs without a wait or a warning before it is added', async () => {
+    const place = await placesFor('a', 'b')
+    const { b: joinAs = '', ...members } = place('b').members
+    const a = await open({ ...place('a'), members }, { add })
+    const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+    const b = await open({ ...place('b'), members, ...{ joinAs, logger } }, { add })
+    expect(logger.warn).not.toHaveBeenCalledWith(expect.anything(), expect.stringContaining('joining'))
+    await a.addMember('b', joinAs)
+    expect(await b.commands.add(1)).toBe(1)
+  })
+
   it('writes a backup that restores into a new cluster with different commands', async () => {
     const place = await placesFor('a', 'b')
     await using single = await replicate({ dataDir: place('old').dataDir, initial: { n: 0 }, commands: { add } })

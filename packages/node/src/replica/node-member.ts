@@ -78,7 +78,8 @@ export async function openNodeMember<Result, Query, Answer>(
       return planMember(all, ports, await placeOf(all, ports, warn), warn)
     }),
   )
-  if (options.join === true || options.cluster?.joins === true) await untilJoined(member.replica, { ...options, warn })
+  // `joinAs` alone does not wait, because a program may add the member only after it has opened.
+  if (options.join === true) await untilJoined(member.replica, { ...options, warn })
   return member
 }
 
