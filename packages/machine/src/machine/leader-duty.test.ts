@@ -102,6 +102,15 @@ it.each([{ persistent: true }, { persistent: false }])('gives up history before 
   expect(await churnUnderQuota(500_000, {}, persistent)).toEqual({ exceedsQuota: false, hasCompacted: true, warnings })
 })
 
+it('keeps the history of deleted keys while the quota has room, so that a listing can go on', async () => {
+  const { clock, machine, duty, replica } = member([], { quotaBytes: QUOTA_BYTES }, 7, false)
+  duty.start(replica)
+  for (let at = 0; at < 85; at++) machine.run(put(`key/${at}`, 'x'.repeat(10_000)))
+  for (let at = 0; at < 40; at++) machine.run({ type: 'delete', stamp: null, key: new TextEncoder().encode(`key/${at}`) })
+  await clock.advanceAsync(5000)
+  expect(machine.history.compactedRevision).toBe(0)
+})
+
 it('keeps a little history while the keys use nearly all of the quota, until a follower refuses writes', async () => {
   const { clock, machine, duty, replica } = member([], { quotaBytes: QUOTA_BYTES }, 7, false)
   duty.start(replica)

@@ -40,6 +40,8 @@ const UPGRADE_TICK_MS = 100
 const TICK_MS = 500
 const TIMEOUT_MS = 2000
 const MINUTE_MS = 60_000
+/** Below this share of the quota all history is kept. The rest is room for a burst, and etcd's alert fires only at 95 %. */
+const CROWDED_SHARE = 0.9
 const QUOTA_COMPACTION =
   'the quota is nearly used up: compacted the history early; raise --quota-backend-bytes (quotaBackendBytes) to keep more'
 
@@ -53,12 +55,13 @@ function historyLimit({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes 
 }
 
 /**
- * Whether history that nobody has asked to keep must give way to the quota. As on a nearly full disk, it must when it exceeds the room
- * that is left. That helps only if the keys alone fit.
+ * Whether history that nobody has asked to keep must give way to the quota. It must when the quota is nearly used up, and the history
+ * exceeds the room that is left. That helps only if the keys alone fit.
  */
 function crowdsQuota({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes = Number.POSITIVE_INFINITY }: LeaderDutyOptions): boolean {
   if (quotaBytes === Number.POSITIVE_INFINITY || maxHistoryBytes !== undefined || hasAutoCompaction === true) return false
   const { usedBytes } = machine
+  if (usedBytes <= CROWDED_SHARE * quotaBytes) return false
   // Revisions can share bytes on disk, which the history's size counts each time.
   const historyBytes = Math.min(usedBytes, machine.query({ type: 'stats' }).historyBytes)
   // Once writes are refused, every member must get below the lower limit.
