@@ -48,6 +48,14 @@ describe('a copy of the state that does not fit', () => {
     expect([0, 60_000, 240_000, 300_000].map((afterMs) => failCopy(node, afterMs, [2, 3]))).toEqual([[2], [], [3], [2]])
   })
 
+  it('hands over to a voter that trails the others, once it has the whole log', () => {
+    const node = new IsolatedCore({ checkQuorum: false }).lead()
+    node.receive(ackFrom(3, 1, 1))
+    expect(failCopy(node, 0, [2, 3])).toEqual([])
+    node.receive(ackFrom(2, 1, 1))
+    expect(node.outbox()).toContainEqual(expect.objectContaining({ type: 'timeoutNow', to: 2 }))
+  })
+
   it('causes no handover while another peer receives a snapshot', () => {
     const node = new IsolatedCore({ checkQuorum: false, log: [1, 1, 1, 1, 1] }).lead()
     node.receive(ackFrom(2, 2, 6))

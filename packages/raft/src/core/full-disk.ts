@@ -44,7 +44,8 @@ export function transferForSpace(state: CoreState, leadership: Leadership): void
   if (transfer !== null || state.nowMs - last.atMs < SPACE_TRANSFER_TIMEOUTS * state.options.electionTimeoutMs) return
   // A handover would abort the snapshot that another peer is receiving, and the end of that transfer frees space.
   if (peers.some(({ snapshot }) => snapshot?.phase === 'sending')) return
-  const able = peers.filter((peer) => peer.matchIndex >= state.commitIndex && canTakeOver(state, peer)).sort((a, b) => a.id - b.id)
+  // Under writes, a distant voter always trails the commit index. The transfer brings it up to date.
+  const able = peers.filter((peer) => peer.snapshot === null && canTakeOver(state, peer)).sort((a, b) => a.id - b.id)
   const target = (able.find(({ id }) => id > last.target) ?? able[0])?.id
   if (target === undefined) return
   state.spaceTransfer = { target, atMs: state.nowMs }
