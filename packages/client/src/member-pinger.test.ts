@@ -114,3 +114,18 @@ it('stays with a follower while a large write travels to the leader and back', a
   await cluster.settle(client.put('k', new Uint8Array(1_000_000)))
   expect(cluster.member('c:1').connectionsSeen).toBe(0)
 })
+
+it('stays with a follower that recovers from a stall a moment after the leader', async () => {
+  const { cluster, client, follower } = await atFollower()
+  const leader = cluster.member('c:1')
+  cluster.leader = 'a:1'
+  leader.pendingEntries = 1
+  follower.script = ({ type }) => (type === 'write' ? { answerAfterMs: 3300 } : 'serve')
+  const write = client.put('k', 'w')
+  await cluster.clock.advanceAsync(3000)
+  leader.pendingEntries = 0
+  await cluster.settle(write)
+  await cluster.clock.advanceAsync(1000)
+  await cluster.settle(client.get('k'))
+  expect(leader.requests.filter(({ type }) => type !== 'status')).toEqual([])
+})

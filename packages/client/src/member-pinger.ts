@@ -11,8 +11,8 @@ import type { ServerConnection } from './connection.js'
 export const MIN_BYTES_PER_MS = 512
 /** Pings per attempt timeout. With several, a reply can arrive before the attempt times out, so pinging does not delay a failover. */
 const PINGS_PER_TIMEOUT = 3
-/** Reads or writes may wait this many attempt timeouts without any result before the client prefers the leader. A lock outlasts that. */
-const UNSERVED_TIMEOUTS = 4
+/** After this many attempt timeouts without a result, the client asks the leader, and may leave after one more. A lock outlasts that. */
+const UNSERVED_TIMEOUTS = 3
 const MIN_WATCH_CHECK_MS = 1000
 /** A connection with watches closes after this many checks without a ping reply. Unlike a time, a count tolerates a blocked event loop. */
 const MAX_UNANSWERED_CHECKS = 2
@@ -33,6 +33,7 @@ export class MemberPinger {
   #writeTimer: Timer | null = null
   #watchTimer: Timer | null = null
   #handshakeTimer: Timer | null = null
+  #leaveTimer: Timer | null = null
   /** Kept apart, because a follower whose forwarded writes are lost may still serve reads. */
   readonly #waits: Record<'read' | 'write', Wait> = { read: { totalMs: 0, untilMs: -Infinity }, write: { totalMs: 0, untilMs: -Infinity } }
   /** When the client last left this member for the leader. */
@@ -91,6 +92,15 @@ export class MemberPinger {
     if (this.isUnserved) this.#ping()
   }
 
+  /** Calls `leave` unless the member serves within an attempt timeout. After a stall, a follower's results trail the leader's recovery. */
+  leaveUnlessServed(leave: () => void): void {
+    if (this.#connection.closed) return
+    this.#leaveTimer ??= this.#clock.setTimer(this.#attemptTimeoutMs, () => {
+      this.#leaveTimer = null
+      if (this.isUnserved) leave()
+    })
+  }
+
   left(): void {
     this.leftMs = this.#clock.now()
     this.served('read')
@@ -107,6 +117,7 @@ export class MemberPinger {
 
   close(): void {
     this.#handshakeTimer?.cancel()
+    this.#leaveTimer?.cancel()
     this.#writeTimer?.cancel()
     this.#watchTimer?.cancel()
   }
