@@ -56,3 +56,24 @@ it('resumes writes by itself when only its history has exceeded the quota', asyn
   await expect.poll(() => store.get('job', { revision }).catch(({ code }: { code: string }) => code), LONG_WAIT).toBe('COMPACTED')
   await expect.poll(() => put('job', 1), LONG_WAIT).toBe(true)
 })
+
+it('lets a clean-up page through a full store while the history gives way, and then resumes writes', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'balsa-limits-'))
+  const store = await openStore({ dataDir, deadlineMs: LONG_WAIT.timeout, quotaBackendBytes: 4 * MIB })
+  onTestFinished(() => store.close().then(() => rm(dataDir, { recursive: true })))
+  const put = (key: string) =>
+    store
+      .put(key, new Uint8Array(MIB / 16))
+      .then(() => 'done')
+      .catch(({ code }: { code: string }) => code)
+  await Promise.all(Array.from({ length: 64 }, (_, at) => put(`k/${at}`)))
+  await expect.poll(() => put('k/0'), LONG_WAIT).toBe('NO_SPACE')
+  for (let from = 'k/', more = true; more; ) {
+    const page = await store.range({ from, to: 'k0' }, { limit: 8 })
+    for (const entry of page.entries) await store.delete(entry.key)
+    from = `${page.entries.at(-1)?.keyText()}\0`
+    more = page.more
+  }
+  await expect.poll(() => put('other'), LONG_WAIT).toBe('done')
+  expect((await store.range({ prefix: 'k/' })).count).toBe(0)
+})
