@@ -42,10 +42,13 @@ describe('a copy of the state that does not fit', () => {
     return node.outbox().flatMap(({ type, to }) => (type === 'timeoutNow' ? [to] : []))
   }
 
-  it('makes the leader hand over once in five minutes, each time to the next voter', () => {
+  it('makes the leader try the next voter after pauses that grow from five seconds to five minutes', () => {
     const node = new IsolatedCore({ checkQuorum: false }).lead()
     for (const id of [2, 3]) node.receive(ackFrom(id, 1, 1))
-    expect([0, 60_000, 240_000, 300_000].map((afterMs) => failCopy(node, afterMs, [2, 3]))).toEqual([[2], [], [3], [2]])
+    const targetsAround = (pauseMs: number) => [failCopy(node, pauseMs - 1, [2, 3]), failCopy(node, 1, [2, 3])].join('|')
+    expect(failCopy(node, 0, [2, 3])).toEqual([2])
+    expect([5000, 20_000, 80_000, 300_000, 300_000].map(targetsAround)).toEqual(['|3', '|2', '|3', '|2', '|3'])
+    expect([failCopy(node, 601_000, [2, 3]), targetsAround(5000)]).toEqual([[2], '|3'])
   })
 
   it('hands over to a voter that trails the others, once it has the whole log', () => {

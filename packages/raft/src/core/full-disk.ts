@@ -7,8 +7,12 @@ import { mayLead, startTransfer } from './transfer.js'
 /** The `ref` of a transfer that no caller waits for. Callers' refs start at 1. */
 export const NO_CALLER = 0
 
-/** A member that lacks the space to copy its state hands over at most once in this many election timeouts, because all may lack it. */
-const SPACE_TRANSFER_TIMEOUTS = 1200
+/**
+ * The pause between a member's handovers for lack of space, in election timeouts. It starts short, because the target may fail to win or
+ * may restart, and grows fourfold each time, because all members may lack the space.
+ */
+const MIN_PAUSE_TIMEOUTS = 20
+const MAX_PAUSE_TIMEOUTS = 1200
 
 /** Whether the peer can become leader. A peer with a full disk reports itself as slow, so if all are full, the leader stays. */
 export const canTakeOver = (state: CoreState, peer: Progress): boolean =>
@@ -40,14 +44,17 @@ export function transferIfFull(state: CoreState, leadership: Leadership, peer: P
  */
 export function transferForSpace(state: CoreState, leadership: Leadership): void {
   const { peers, transfer } = leadership
-  const last = state.spaceTransfer ?? { target: state.id, atMs: -Infinity }
-  if (transfer !== null || state.nowMs - last.atMs < SPACE_TRANSFER_TIMEOUTS * state.options.electionTimeoutMs) return
+  const last = state.spaceTransfer ?? { target: state.id, atMs: -Infinity, pauseTimeouts: 0 }
+  const elapsedTimeouts = (state.nowMs - last.atMs) / state.options.electionTimeoutMs
+  if (transfer !== null || elapsedTimeouts < last.pauseTimeouts) return
   // A handover would abort the snapshot that another peer is receiving, and the end of that transfer frees space.
   if (peers.some(({ snapshot }) => snapshot?.phase === 'sending')) return
   // Under writes, a distant voter always trails the commit index. The transfer brings it up to date.
   const able = peers.filter((peer) => peer.snapshot === null && canTakeOver(state, peer)).sort((a, b) => a.id - b.id)
   const target = (able.find(({ id }) => id > last.target) ?? able[0])?.id
   if (target === undefined) return
-  state.spaceTransfer = { target, atMs: state.nowMs }
+  const isNewShortage = elapsedTimeouts > 2 * MAX_PAUSE_TIMEOUTS
+  const pauseTimeouts = isNewShortage ? MIN_PAUSE_TIMEOUTS : Math.min(MAX_PAUSE_TIMEOUTS, 4 * last.pauseTimeouts)
+  state.spaceTransfer = { target, atMs: state.nowMs, pauseTimeouts }
   startTransfer(state, leadership, { type: 'transfer', ref: NO_CALLER, target })
 }

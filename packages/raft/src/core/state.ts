@@ -157,7 +157,7 @@ export class CoreState {
   /** The transfer for which this member stepped down, kept until it learns who the new leader is. */
   pendingTransfer: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
   /** This member's last handover because a copy of its state did not fit. */
-  spaceTransfer: { readonly target: MemberId; readonly atMs: number } | null = null
+  spaceTransfer: { readonly target: MemberId; readonly atMs: number; readonly pauseTimeouts: number } | null = null
 
   // Writes, and the messages that wait for them.
   #restoredTerm: Term | null

@@ -52,8 +52,8 @@ describe('a machine on disk without space for a copy', () => {
       await cluster.until(10_000)
       expect(await cluster.write(1, 20, [leader, third]), `write ${write}`).toBe(true)
     }
-    // Each of the two hands over at most once in five minutes.
-    expect(leader.life?.core?.term).toBeLessThanOrEqual(term + 6)
+    // In ten minutes, each of the two hands over at first, and then after pauses of 5, 20, 80 and 300 s.
+    expect(leader.life?.core?.term).toBeLessThanOrEqual(term + 10)
     cluster.world.tables.addTo(coverage)
     expect(coverage.count('input leader snapshotReadFailed')).toBeGreaterThan(0)
     expect(coverage.count('disk write ENOSPC')).toBeLessThanOrEqual(10)
@@ -73,6 +73,19 @@ describe('a machine on disk without space for a copy', () => {
     cluster.revive(receiver)
     expect(await converges(MINUTE_MS)).toBe(true)
     expect(cluster.leader()?.id).toBe(spacious?.id)
+  })
+
+  it('soon hands over again if the first handovers have not helped', async () => {
+    const snapshots = { maxLogBytes: 600, trailingEntries: 0 }
+    const plan = { kind: 'disk', stateBytes: 200_000, snapshots, samplesSpace: true } as const
+    const { cluster, leader, receiver, third, converges } = await withOneBehind(plan)
+    for (const { disk } of [leader, third]) disk.capacityBytes = disk.fileBytes + 150_000
+    cluster.revive(receiver)
+    expect(await converges(3000)).toBe(false)
+    const follower = cluster.leader() === leader ? third : leader
+    follower.disk.capacityBytes += 10_000_000
+    expect(await converges(MINUTE_MS)).toBe(true)
+    expect(cluster.leader()?.id).toBe(follower.id)
   })
 
   it('fills each disk at most once if the copy fits, but the writes during its transfer do not', async () => {

@@ -203,7 +203,7 @@ export class TransferRun {
     cluster.lane.heal()
   }
 
-  /** A write makes a full leader hand over at once. For lack of space for a copy alone, it does so only once in five minutes. */
+  /** A write makes a full leader hand over at once. For lack of space for a copy alone, it may pause for five minutes. */
   async #fillDisk(member: SimMember): Promise<void> {
     member.diskConditions.full = true
     if (member.life?.core?.role === 'leader') await this.#cluster.write(1, 20, [member])
