@@ -114,9 +114,14 @@ export class KeptLease implements Lease {
     return Math.max(0, this.#untilExpiryMs() - this.#missedMs)
   }
 
-  /** Resolves to whether the lease is held. After a suspension, that waits for a renewal. One caller may wait at a time. */
-  async confirm(): Promise<boolean> {
-    while (this.remainingMs === 0 && this.#reason === null) await new Promise<void>((resolve) => (this.#onDecided = resolve))
+  /** How long before the end of its TTL the holder treats the lease as lost. */
+  get marginMs(): number {
+    return this.ttlMs * MARGIN_SHARE
+  }
+
+  /** Resolves to whether the lease is held. With `leftMs` or less, as after a suspension, that waits for a renewal. One caller may wait. */
+  async confirm(leftMs = 0): Promise<boolean> {
+    while (this.remainingMs <= leftMs && this.#reason === null) await new Promise<void>((resolve) => (this.#onDecided = resolve))
     return this.#reason === null
   }
 
@@ -175,7 +180,7 @@ export class KeptLease implements Lease {
    */
   async close(idle: Promise<void>): Promise<void> {
     this.lose('the store was closed')
-    const stopMs = this.#lock === null ? 0 : this.ttlMs * MARGIN_SHARE
+    const stopMs = this.#lock === null ? 0 : this.marginMs
     if (stopMs > 0 && this.#releasing === null) await this.#released(Math.min(stopMs, LONGEST_STOP_MS))
     await idle
     if (stopMs <= LONGEST_STOP_MS) await this.release()

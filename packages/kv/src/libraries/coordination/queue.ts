@@ -99,8 +99,9 @@ async function tryOnce(
     const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
     place = { lease, key, createRevision }
     if (entered?.isFirst !== true) await untilFirst(environment, prefix, place, waiting, waitMs)
-    if (lease.remainingMs === 0 && !waiting.isOver)
-      await Promise.race([lease.confirm(), new Promise<void>((resolve) => waiting.signal.addEventListener('abort', resolve))])
+    // After an outage, the lease may have too little time left for its overdue renewal. The caller would lose the lock at once.
+    if (lease.remainingMs <= lease.marginMs && !waiting.isOver)
+      await Promise.race([lease.confirm(lease.marginMs), new Promise<void>((resolve) => waiting.signal.addEventListener('abort', resolve))])
     if (environment.isClosing) throw new BalsaError('STOPPED', 'the store is closed')
     if (!waiting.isOver && lease.remainingMs > 0) return place
   } catch (error) {
