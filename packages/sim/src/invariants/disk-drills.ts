@@ -54,7 +54,8 @@ export async function checkSpace(world: World, members: KvMembers, random: Seede
   await recovers()
   for (let count = 0; count < 30; count++) await commits(overwrite)
   world.members.forEach(makeRoom)
-  await world.run(world.nowMs + 6000)
+  // A fault may have filled a disk just as its member started. That counts as lasting, and so does a shortage that follows it too soon.
+  await world.run(world.nowMs + LASTING_MS)
   const some = (): SimMember[] => random.shuffle([...world.members]).slice(0, random.pick([1, 3]))
   await fill(some(), 1000 + random.int(15_000))
   await fill(some(), LASTING_MS + 10_000)
