@@ -12,8 +12,8 @@ import { rangeOf } from './references.mjs'
 export const PAGE = join(root, 'packages/balsa/dist/bundle/playground.html')
 const SOURCE = 'packages/playground/src'
 const CACHE = join(root, 'packages/playground/dist')
-/** The worker's output options. They keep names and statements, so that a mutant's build differs only where it is patched. */
-const WORKER = /** @type {const} */ ({ format: 'iife', minify: { compress: false, mangle: false } })
+/** The worker's output options. They keep names, so that a mutant's build differs only where it is patched. */
+const WORKER = /** @type {const} */ ({ format: 'iife', minify: { compress: true, mangle: false } })
 
 /** Reads a file with LF line ends, because browsers normalize an inline element before its CSP hash check. @param {string} path */
 const read = (path) => readFileSync(join(root, path), 'utf8').replaceAll('\r\n', '\n')
