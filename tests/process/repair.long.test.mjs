@@ -115,6 +115,9 @@ test('repairs a damaged value on the running leader while a follower needs a sta
   for (let at = 0; at < 40; at++) await store.put(`key~${at}`, Buffer.alloc(500))
   await churn()
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
+  // Finish reclaiming space first. Otherwise the damage may hit only a file whose live pages have just been copied.
+  const defragmented = await fetch(`http://${leader.endpoint}/v3/maintenance/defragment`, { method: 'POST', body: '{}' })
+  assert.equal(defragmented.status, 200, await defragmented.text())
   damage(join(leader.dataDir, 'tables'), '.seg', valueOf(5))
   await cluster.start(lagging)
   // Accept either repair: the value is patched first if the healthy member is slow to send its state.
