@@ -1,5 +1,7 @@
 // @ts-check
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { equal } from '../checks.mjs'
 import { firstResponse, request, underLoad } from './project.mjs'
 
@@ -28,6 +30,20 @@ export async function pm2(project) {
       for (let count = 1; count <= 6; count++) equal((await firstResponse(port, '/')).text, String(count))
     })
     await change(['reload', 'app'], 3)
+    await project.check('a connection that pm2 passes to a stopping worker gets its response', async () => {
+      const [first, ...others] = JSON.parse(await command('jlist'))
+      // A reloaded worker goes to the end of the rotation, so the next connection is the first worker's.
+      for (const { pm_id: id } of others) await command('reload', String(id))
+      // When pm2 resumes, it accepts the connection before it learns of the stop.
+      const daemon = Number(readFileSync(join(project.env.PM2_HOME, 'pm2.pid'), 'utf8'))
+      process.kill(daemon, 'SIGSTOP')
+      const response = request(port, '/')
+      await sleep(500)
+      process.kill(first.pid, 'SIGINT')
+      await sleep(3000)
+      process.kill(daemon, 'SIGCONT')
+      equal((await response).status, 200)
+    })
     for (const size of [5, 3, 1]) await change(['scale', 'app', String(size)], size)
     await change(['reload', 'app'], 1)
     await project.check('the count survives a stop of all workers', async () => {
