@@ -9,12 +9,13 @@ import { clientConnect } from './client-connect.js'
 
 it('delivers a response if the client writes no bytes after the member has sent it and closed the connection', async () => {
   const directory = await temporaryDirectory()
-  const server = createServer().listen(join(directory, 'member'))
+  const path = join(process.platform === 'win32' ? '\\\\?\\pipe' : '', directory, 'member')
+  const server = createServer().listen(path)
   onTestFinished(async () => {
     server.close()
     await rm(directory, { recursive: true })
   })
-  const socket = connect(join(directory, 'member')).on('error', () => undefined)
+  const socket = connect(path).on('error', () => undefined)
   const [member] = (await once(server, 'connection')) as [Socket]
   const link = { withRoute: async () => socket }
   const stream = clientConnect(link as never)({ host: '127.0.0.1', port: 1, name: '' }, () => undefined)
