@@ -24,6 +24,8 @@ const fixtureWith = (sockets: PeerSockets) => async (): Promise<TransportFixture
     leftRunning: () => openSockets() - before + nodes.reduce((sum, { clock }) => sum + clock.pending, 0),
     dispose: async () => {
       await Promise.all(nodes.map(({ transport }) => transport.close()))
+      // A destroyed socket is counted until its handle has closed, and must not be part of the next fixture's `before`.
+      await until(() => openSockets() <= before, 'sockets to close')
     },
   }
 }

@@ -1,14 +1,21 @@
 /** Tests mutual TLS between members, over real sockets. */
 import { once } from 'node:events'
 import { connect } from 'node:tls'
-import { afterEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { member, type Node, one, openSockets, RawClient, TestBench, two, until } from '../net/tcp.test-support.js'
 import { pem, socketsAs } from './tls.test-support.js'
 import { tlsPeerSockets } from './tls-sockets.js'
 
 const bench = new TestBench()
 
-afterEach(() => bench.dispose())
+// A destroyed socket is counted until its handle has closed. Wait for that, so that the next test starts with a stable count.
+beforeEach(() => {
+  const before = openSockets()
+  return async () => {
+    await bench.dispose()
+    await until(() => openSockets() <= before, "the test's sockets to close")
+  }
+})
 
 const refusals = ({ events }: Node) => events.flatMap((event) => (event.type === 'refused' ? [event.error.message] : []))
 const reasons = ({ events }: Node) =>
