@@ -400,7 +400,7 @@ function decodeHead(view: DataView, bytes: Uint8Array, at: number, length: numbe
 
 /**
  * Keeps `${length}` out of the branches of `decodeBody`. If two of them convert the same number to a string, the optimizer of Node.js 20
- * moves the conversion before the branches, and then allocates the decoded record on top of that string. This corrupts the heap.
+ * can move the conversion before the branches, and then allocate the decoded record on top of that string. This corrupts the heap.
  */
 function wrongLength(what: string, length: number, where: string): never {
   return corrupt(`${what} of ${length} bytes`, where)
