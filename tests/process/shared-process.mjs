@@ -27,6 +27,7 @@ export class Machine {
   /** @type {(() => Promise<unknown>)[]} */
   #cleanUps = []
   #starts = join(this.parent, 'starts')
+  #takenStarts = 0
 
   /** @param {import('node:test').TestContext} context */
   constructor(context) {
@@ -38,8 +39,10 @@ export class Machine {
 
   /** The processes of `start` that have started a member since the last call, once for each start. */
   takeStarts() {
-    const pids = existsSync(this.#starts) ? readFileSync(this.#starts, 'utf8').trim().split(' ').map(Number) : []
-    rmSync(this.#starts, { force: true })
+    // A process may be appending right now. So the file stays, and only the pids that end with a space count.
+    const all = existsSync(this.#starts) ? readFileSync(this.#starts, 'utf8').split(' ').slice(0, -1) : []
+    const pids = all.slice(this.#takenStarts).map(Number)
+    this.#takenStarts = all.length
     return pids
   }
 
