@@ -1,3 +1,0 @@
-export { GrpcCode } from './status.js'
-
-export * from './deprecated.js'
