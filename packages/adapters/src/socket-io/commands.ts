@@ -50,7 +50,7 @@ export async function runCommand(adapter: Adapter, { type, data }: SocketCommand
   }
 }
 
-/** Has the shape of a list of sockets, which is how a server of 0.6.0 responds to the same request. */
+/** Has the shape of a list of sockets, so that it is sent in chunks as they are. */
 const roomsOf = (adapter: Adapter): unknown[] => [...adapter.rooms.keys()].map((room) => ({ rooms: [room] }))
 
 /** Leaves out the store that express-session's middleware adds to a handshake, which may have circular references. */

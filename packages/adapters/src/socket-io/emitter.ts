@@ -2,7 +2,7 @@
 import { BalsaError } from '@balsa/raft'
 import type { SocketEmitter } from './types.js'
 import { LossWarning } from './loss-warning.js'
-import { ANONYMOUS, type Audience, encodeCommand, type SocketCommand, TYPE } from './messages.js'
+import { type Audience, encodeCommand, type SocketCommand, TYPE } from './messages.js'
 import type { Outbox } from './outbox.js'
 
 /** The type of an event in Socket.IO's protocol. */
@@ -16,7 +16,7 @@ type Send = (nsp: string, command: SocketCommand) => Promise<void>
 export function emitterOn(outbox: Outbox): SocketEmitter {
   const warning = new LossWarning()
   const send: Send = (nsp, command) => {
-    const published = outbox.publish(encodeCommand({ nsp, uid: ANONYMOUS, ...command }))
+    const published = outbox.publish(encodeCommand({ nsp, ...command }))
     // This also handles the rejection, for callers that do not await.
     published.then(
       () => warning.published(),

@@ -16,7 +16,7 @@ export const incarnationOf = (store: Namespace | PromiseLike<Namespace>): Promis
     .then((open) => adapterLinkOf(open)?.incarnation)
     .catch(() => undefined)
 
-/** The value of a server's key. Servers of 0.7.0 write `true`, and read no value. */
+/** The value of a server's key: the id of its store's incarnation, or `true` if the store has none. */
 export const registrationOf = (incarnation: Incarnation | undefined): string => JSON.stringify(incarnation?.id ?? true)
 
 /** Ends the leases of the servers whose store is known to be closed. Such a lease expires if that fails. */
