@@ -1,7 +1,7 @@
 /** The release version is the same in the code, the changelog and the docs. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { LATEST_VERSION } from '@balsa/raft/internal'
+import { LATEST_VERSION, OLDEST_SERVED_VERSION } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { copiedVersions, VERSION } from '../../scripts/version.mjs'
 import { clusterVersionOf, commitOf, RELEASES } from '../release/released-build.mjs'
@@ -22,11 +22,12 @@ it.each(RELEASES)('the changelog names the commit of %s', (release) => {
   expect(read('CHANGELOG.md')).toMatch(new RegExp(`^## ${release} \\([\\d-]+, commit ${commitOf(release)}\\)$`, 'm'))
 })
 
-it('docs/upgrading.md lists each cluster version with the release that introduced it', () => {
+it('docs/upgrading.md lists each served cluster version with the release that introduced it', () => {
   const rows = [...read('docs/upgrading.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)].map(([, version, release]) => [
     version,
     release,
   ])
   const firstRelease = (version: number) => RELEASES.find((release) => clusterVersionOf(release) === version) ?? VERSION
-  expect(rows).toEqual(Array.from({ length: LATEST_VERSION }, (_, at) => [String(at + 1), firstRelease(at + 1)]))
+  const served = Array.from({ length: LATEST_VERSION - OLDEST_SERVED_VERSION + 1 }, (_, at) => OLDEST_SERVED_VERSION + at)
+  expect(rows).toEqual(served.map((version) => [String(version), firstRelease(version)]))
 })
