@@ -17,10 +17,10 @@ const FRONT_PAGE = `| Start with | To get |
 Most applications import only from {@link balsa! balsa}.
 `
 
-/** Writes a module per entry point that exports only the supported names, as TypeDoc's input. @param {string} folder */
+/** Writes a module per entry point that exports only the hand-written names, as TypeDoc's input. @param {string} folder */
 function writeModules(folder) {
   const supported = exportsOf(createProgram()).filter(
-    ({ isDeprecated, symbol }) => !isDeprecated && !symbol.declarations?.some((node) => isGenerated(node.getSourceFile().fileName)),
+    ({ symbol }) => !symbol.declarations?.some((node) => isGenerated(node.getSourceFile().fileName)),
   )
   return entries().flatMap(({ name, declarations }, at) => {
     const names = supported.filter(({ entry }) => entry === name).map((exported) => exported.name)

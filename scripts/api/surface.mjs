@@ -1,12 +1,12 @@
 // @ts-check
-/** Reads the public API from the packages' sources. A name is supported unless its entry point marks it `@deprecated`. */
+/** Reads the public API from the packages' sources. */
 import { join } from 'node:path'
 import ts from 'typescript'
 import { entryPoints } from '../bundle.mjs'
 import { manifestOf } from '../manifest.mjs'
 import { root } from '../processes.mjs'
 
-/** @typedef {{ entry: string, name: string, symbol: ts.Symbol, isDeprecated: boolean }} Export */
+/** @typedef {{ entry: string, name: string, symbol: ts.Symbol }} Export */
 
 /** @param {string} compiled */
 const sourceOf = (compiled) => compiled.replace(/^(.*[\\/])dist([\\/].*)\.js$/, '$1src$2.ts')
@@ -53,7 +53,6 @@ export function exportsOf(program) {
       entry,
       name: exported.name,
       symbol: exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported,
-      isDeprecated: exported.declarations?.some((node) => ts.getJSDocDeprecatedTag(node) !== undefined) === true,
     }))
   })
 }

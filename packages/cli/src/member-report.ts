@@ -19,15 +19,14 @@ export interface MemberReport {
   readonly logBytes: number
   /** Free space on the data directory's disk. Null or absent if unknown. */
   readonly diskFreeBytes?: number | null
-  /** Members of release 0.1.0 do not report this field. */
-  readonly storage?: { readonly diskFull: boolean; readonly lastCorruption: string | null }
+  readonly storage: { readonly diskFull: boolean; readonly lastCorruption: string | null }
   readonly ready: boolean
   readonly reason: string
   readonly stateHash: string
   readonly stateHashIndex: number
   /** Set if the member has detected that another member's state differs from its own. */
   readonly divergence?: { readonly text: string } | null
-  /** The leader's view of the others. Members before release 0.10.0 do not report `snapshot`. */
+  /** The leader's view of the others. */
   readonly peers?: readonly (Pick<PeerReplication, 'snapshot'> & { readonly id: string })[]
   readonly members: readonly {
     readonly id: string

@@ -28,7 +28,7 @@ import type { Changes } from './state/changes.js'
 export interface KnownMember {
   readonly name: string
   readonly commands: readonly string[]
-  /** The highest cluster version that the member supports. Release 0.2.0 does not send it. */
+  /** The highest cluster version that the member supports. Absent in the log of release 0.2.0. */
   readonly version?: number | undefined
 }
 

@@ -22,8 +22,8 @@ const BUILT_IN_ERRORS = [TypeError, RangeError, SyntaxError, ReferenceError, URI
 const CLASS_KEY = '\0class'
 
 /**
- * Encodes a thrown value as a result. Pass `namesClass: false` to omit the error's class name if release 0.2.0 may read the result. That
- * release would show the name as an extra property of the error.
+ * Encodes a thrown value as a result. `namesClass: false` omits the error's class name. Calls that release 0.2.0 logged need that:
+ * their results are part of the replicated state, and must not change.
  */
 export function failure(error: unknown, namesClass = true): CommandResult {
   const result = { ok: false, value: encodeError(error, namesClass) }

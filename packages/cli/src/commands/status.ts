@@ -103,7 +103,7 @@ function painter(reports: readonly EndpointReport[], io: Io): (text: string, row
   }
 }
 
-/** Describes the cluster version, and names the members that block its upgrade. A 0.1.0 member reports no version and counts as 1. */
+/** Describes the cluster version, and names the members that block its upgrade. */
 function versionSummary(reports: readonly EndpointReport[]): { readonly text: string; readonly isUpgrading: boolean } | null {
   const members = reports.flatMap(({ status }) => status ?? [])
   if (new Set(members.map(({ clusterId }) => clusterId)).size !== 1) return null

@@ -26,8 +26,8 @@ interface Anchor {
 const INCONCLUSIVE: ReadonlySet<ErrorCode> = new Set(['COMPACTED', 'PERMISSION_DENIED', 'UNSUPPORTED', 'INVALID'])
 
 /**
- * What a client has seen of its cluster's history. At cluster version 2 that is an epoch and a revision, which identify the history
- * exactly. Version 1 and etcd have no epochs, so the client keeps the highest revision and the newest write that it has seen.
+ * What a client has seen of its cluster's history. Over the native protocol that is an epoch and a revision, which identify the
+ * history exactly. etcd's API has no epochs, so there the client keeps the highest revision and the newest write that it has seen.
  */
 export class SeenHistory {
   #epoch: EpochId | null = null

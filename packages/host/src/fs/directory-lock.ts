@@ -145,11 +145,7 @@ function watchClaim(path: string, known: readonly string[], hasSystemLock: boole
   return { look, verify, lost: new Promise<BalsaError>((resolve) => (onLost = resolve)) }
 }
 
-/** Releases before 0.5.0 wrote random digits in place of the namespace's tag, so their claims look like those of another namespace. */
-function ownerOf(claim: string): string {
-  const pid = localPid(pidOf(claim), namespaceTagOf(claim))
-  return describeProcess(pid) + (pid === null ? ' or of a release before 0.5.0' : '')
-}
+const ownerOf = (claim: string): string => describeProcess(localPid(pidOf(claim), namespaceTagOf(claim)))
 
 function locked(directory: string, claim = ''): BalsaError {
   const hint = claim.startsWith(ownPrefix())

@@ -4,8 +4,8 @@
  *
  * A handshake offers one key. So that rolling restarts can change the secret, there are two PSK identities:
  *
- *     IDENTITY              the previous secret if there is one, else the current secret; the only identity that 0.2.0 knows
- *     IDENTITY/fingerprint  the secret with that fingerprint; up to 0.4.0, only the current secret
+ *     IDENTITY              the previous secret if there is one, else the current secret
+ *     IDENTITY/fingerprint  the secret with that fingerprint
  *
  * A listener accepts both. A member dials with the first, and switches whenever a handshake with that peer fails.
  *
@@ -28,7 +28,7 @@ const MIN_SECRET_BYTES = 32
 const IDENTITY = 'balsa-peer-1'
 const CLIENT_ALPN = 'balsa-client'
 const OTHER_TOKEN_ALPN = `${CLIENT_ALPN}/other-token`
-const NO_CLIENTS = 'this port accepts no clients: it belongs to replicate or Replica.open, or to a store older than 0.5.0'
+const NO_CLIENTS = 'this port accepts no clients: it belongs to replicate or Replica.open'
 /** Node's PSK callbacks work only with the SHA-256 suites. */
 const TLS_OPTIONS = {
   minVersion: 'TLSv1.3',

@@ -28,7 +28,7 @@ export interface MemberStatus {
   readonly name: string
   /** The release of Balsa that this member runs. */
   readonly version: string
-  /** The cluster version that this member has applied. The client takes it from the handshake; a 0.1.0 member counts as 1. */
+  /** The cluster version that this member has applied. The client takes it from the handshake. */
   readonly clusterVersion?: number
   /** The highest cluster version that this member supports and is allowed to use. */
   readonly maxClusterVersion?: number

@@ -62,7 +62,7 @@ export interface MembershipCalls {
 
   /**
    * Lets a member that has lost its data return under the same name with an empty directory, optionally at another `address`.
-   * @throws BalsaError MEMBER_UNKNOWN, or INVALID for a learner if the leader runs a release before 0.5.0.
+   * @throws BalsaError MEMBER_UNKNOWN.
    */
   replaceMember(name: string, options?: ManagementOptions & { readonly address?: string }): Promise<void>
 

@@ -53,7 +53,7 @@ export interface Transport {
   setVersions?(range: VersionRange): void
   /**
    * The highest cluster version that the peer announced on a live connection; null when there is none. Without this method the replica
-   * assumes that its peers can read forwarded proposals and calls.
+   * assumes that its peers run its own release.
    */
   peerVersion?(peer: MemberId): number | null
   /**

@@ -15,7 +15,7 @@
  *    refuses them, so they cannot win whatever X does.
  *  - No leader of term F or later has a match index for the old log, and all of them ignore delayed acknowledgements of older terms.
  *
- * Only messages that release 0.1.0 knows are used. The nonce is in the range that keeps the leader from counting X in the majority.
+ * Only the core's own messages are used. The nonce is in the range that keeps the leader from counting X in the majority.
  */
 import { FIRST_UNCOUNTED_REQUEST, type Message } from '../core/messages.js'
 import { asTerm, type MemberId, type Term } from '../base/types.js'

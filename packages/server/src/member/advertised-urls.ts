@@ -16,7 +16,7 @@ const isTexts = (value: unknown): value is string[] => Array.isArray(value) && v
 const withScheme = (hasTls: boolean, listeners: readonly Listener[], urls: readonly string[] = []): readonly string[] =>
   hasTls && listeners.every(({ plain }) => plain !== true) ? urls.map((url) => url.replace(/^http:/, 'https:')) : urls
 
-/** Exchanges URL lists with peers, and returns a lookup by member ID. The lookup omits 0.1.0 members and peers not yet connected. */
+/** Exchanges URL lists with peers, and returns a lookup by member ID. The lookup omits peers that have not connected yet. */
 export function exchangeUrls(
   replica: Pick<Replica, 'id' | 'on' | 'callPeer' | 'handlePeerCalls'>,
   connected: ReadonlySet<MemberId>,

@@ -167,8 +167,7 @@ export class DivergenceWatch {
   async #marksOf(other: OtherMember): Promise<readonly HashMark[] | null> {
     try {
       const answer = await this.#options.ask(other.id)
-      // Check the responder's id: a 0.1.0 member is called at its client address, which another member may have taken over.
-      return answer.type === 'stateHashes' && answer.memberId === other.id ? answer.marks : null
+      return answer.type === 'stateHashes' ? answer.marks : null
     } catch (error) {
       if (error instanceof BalsaError) return null
       throw error

@@ -31,7 +31,7 @@ export interface Admission {
 /** Serves the requests of one principal. */
 export interface RequestHandler {
   readonly watching: MemberWatches
-  /** Lets a client check that the cluster's history contains its last epoch. If absent, clients use the check that they use with 0.1.0. */
+  /** Lets a client check that the cluster's history contains its last epoch. */
   readonly history?: HistorySource | undefined
   /** Returns a promise while the client must wait at the member's gate. Absent if the client has all rights in any case. */
   readonly [GATE]?: (() => Promise<void> | null) | undefined

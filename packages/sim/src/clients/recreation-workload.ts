@@ -19,7 +19,7 @@ const TTL_MS = 120_000
 const DEADLINE_MS = 10_000
 const SESSIONS = 3
 
-/** Writes as a 0.1.0 client does: it reuses its session id and cannot detect that the cluster was re-created. */
+/** Writes as a client without a history check would: it reuses its session id, and cannot detect that the cluster was re-created. */
 type SessionWriter = (key: string) => Promise<unknown>
 
 async function openSession(world: World, direct: DirectClient): Promise<SessionWriter> {

@@ -1,7 +1,4 @@
-/**
- * A barrier (see outbox.ts) is sent as a peer call with this method and the outbox's stream id. Any response counts as the barrier's
- * return, including UNSUPPORTED from a 0.2.0 leader, so barriers need no new cluster version.
- */
+/** A barrier (see outbox.ts) is sent as a peer call with this method and the outbox's stream id. Any response counts as its return. */
 import type { PeerCallMessage, CallResponse } from '../../wire/replica-messages.js'
 
 const METHOD = 'balsa.barrier'

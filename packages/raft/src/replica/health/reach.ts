@@ -3,7 +3,6 @@
  *
  * While a peer is silent, the leader has every possible successor, and itself, ping all members. It hands over only to one that reaches
  * more voters, or as many voters and more learners. Each transfer thus connects more members, so leadership cannot circle.
- * Members of earlier releases answer neither call, and the leader then stays.
  *
  *   balsa.raft.ping    any request, empty response
  *   balsa.raft.reach   empty request; the response is a count, then the ids of the members that answered a ping, all as varints

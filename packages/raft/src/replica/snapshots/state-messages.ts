@@ -1,5 +1,5 @@
 /**
- * The peer call with which a member fetches the state of another, one chunk per call. Release 0.2.0 answers it with UNSUPPORTED.
+ * The peer call with which a member fetches the state of another, one chunk per call.
  *
  *   request   attempt | number | term | minIndex | committedTerm
  *   response  snapshotId | senderTerm | index | term | timeMs | bytes configuration | boolean isLast | bytes data

@@ -86,7 +86,7 @@ function flat(headers: IncomingHttpHeaders): FlatFields {
 
 function nested(fields: FlatFields): Record<string, string> {
   const headers: Record<string, string> = {}
-  for (let at = 0; at < fields.length; at += 2) headers[fields[at] as string] = fields[at + 1] as string
+  for (let at = 0; at < fields.length; at += 2) headers[fields[at]] = fields[at + 1]
   return headers
 }
 

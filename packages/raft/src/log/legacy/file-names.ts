@@ -1,4 +1,4 @@
-import type { FileSystem } from '../ports/file-system.js'
+import type { FileSystem } from '../../ports/file-system.js'
 
 const currentName = (name: string): string =>
   name.replace(/^(wal-\d{16})\.log$/, '$1.wal').replace(/^(snapshot-\d{16}-\d{16})\.snap$/, '$1.snapshot')
