@@ -1,5 +1,4 @@
 /** What the store must know about each type of command. A new command does not compile until it has its row. */
-import { RULE_VERSIONS } from '@balsa/raft/internal'
 import type { Command, WriteCommand } from './command-types.js'
 import type { Txn, TxnOperation } from './txn.js'
 
@@ -12,35 +11,31 @@ interface CommandTraits<Type> {
   readonly changesState: boolean
   /** Only the leader can propose it. */
   readonly isInternal: boolean
-  /** The cluster version that its plain form needs. `requiredVersion` adds what its options and its stamp need. */
-  readonly version: number
 }
 
-const { counterCommands, epochs, keyExpiry, lockCommand, putSeries } = RULE_VERSIONS
-
 export const COMMAND_TRAITS: { readonly [Type in Command['type']]: CommandTraits<Type> } = {
-  put: { isWrite: true, addsData: true, changesState: true, isInternal: false, version: 1 },
-  append: { isWrite: true, addsData: true, changesState: true, isInternal: false, version: 1 },
-  compareAndPut: { isWrite: true, addsData: true, changesState: true, isInternal: false, version: 1 },
-  increment: { isWrite: true, addsData: true, changesState: true, isInternal: false, version: counterCommands },
-  acquire: { isWrite: true, addsData: true, changesState: true, isInternal: false, version: lockCommand },
-  leaseGrant: { isWrite: true, addsData: true, changesState: true, isInternal: false, version: 1 },
-  delete: { isWrite: true, addsData: false, changesState: true, isInternal: false, version: 1 },
-  txn: { isWrite: true, addsData: false, changesState: true, isInternal: false, version: 1 },
-  compact: { isWrite: true, addsData: false, changesState: true, isInternal: false, version: 1 },
-  leaseRevoke: { isWrite: true, addsData: false, changesState: true, isInternal: false, version: 1 },
-  leaseKeepAlive: { isWrite: true, addsData: false, changesState: false, isInternal: false, version: 1 },
-  bumpRevision: { isWrite: true, addsData: false, changesState: false, isInternal: false, version: counterCommands },
-  putSeries: { isWrite: false, addsData: true, changesState: true, isInternal: false, version: putSeries },
-  openSession: { isWrite: false, addsData: false, changesState: false, isInternal: false, version: 1 },
-  closeSession: { isWrite: false, addsData: false, changesState: false, isInternal: false, version: 1 },
-  keepAlive: { isWrite: false, addsData: false, changesState: false, isInternal: false, version: 1 },
-  alarm: { isWrite: false, addsData: false, changesState: false, isInternal: false, version: 1 },
-  auth: { isWrite: false, addsData: false, changesState: false, isInternal: false, version: 1 },
-  advance: { isWrite: false, addsData: false, changesState: false, isInternal: true, version: 1 },
-  space: { isWrite: false, addsData: false, changesState: false, isInternal: true, version: 1 },
-  epoch: { isWrite: false, addsData: false, changesState: false, isInternal: true, version: epochs },
-  clock: { isWrite: false, addsData: false, changesState: false, isInternal: true, version: keyExpiry },
+  put: { isWrite: true, addsData: true, changesState: true, isInternal: false },
+  append: { isWrite: true, addsData: true, changesState: true, isInternal: false },
+  compareAndPut: { isWrite: true, addsData: true, changesState: true, isInternal: false },
+  increment: { isWrite: true, addsData: true, changesState: true, isInternal: false },
+  acquire: { isWrite: true, addsData: true, changesState: true, isInternal: false },
+  leaseGrant: { isWrite: true, addsData: true, changesState: true, isInternal: false },
+  delete: { isWrite: true, addsData: false, changesState: true, isInternal: false },
+  txn: { isWrite: true, addsData: false, changesState: true, isInternal: false },
+  compact: { isWrite: true, addsData: false, changesState: true, isInternal: false },
+  leaseRevoke: { isWrite: true, addsData: false, changesState: true, isInternal: false },
+  leaseKeepAlive: { isWrite: true, addsData: false, changesState: false, isInternal: false },
+  bumpRevision: { isWrite: true, addsData: false, changesState: false, isInternal: false },
+  putSeries: { isWrite: false, addsData: true, changesState: true, isInternal: false },
+  openSession: { isWrite: false, addsData: false, changesState: false, isInternal: false },
+  closeSession: { isWrite: false, addsData: false, changesState: false, isInternal: false },
+  keepAlive: { isWrite: false, addsData: false, changesState: false, isInternal: false },
+  alarm: { isWrite: false, addsData: false, changesState: false, isInternal: false },
+  auth: { isWrite: false, addsData: false, changesState: false, isInternal: false },
+  advance: { isWrite: false, addsData: false, changesState: false, isInternal: true },
+  space: { isWrite: false, addsData: false, changesState: false, isInternal: true },
+  epoch: { isWrite: false, addsData: false, changesState: false, isInternal: true },
+  clock: { isWrite: false, addsData: false, changesState: false, isInternal: true },
 }
 
 /** Whether an operation of a transaction adds data. */

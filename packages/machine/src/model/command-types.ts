@@ -1,4 +1,4 @@
-/** The commands of the state machine. command.ts encodes them. */
+/** The commands of the state machine. command-kinds.ts encodes them. */
 import type { RaisedAlarm } from './alarms.js'
 import type { AuthChange } from './auth-state.js'
 import type { Txn } from './txn.js'

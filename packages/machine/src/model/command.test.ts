@@ -1,11 +1,15 @@
 import { BalsaError } from '@balsa/raft'
+import { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Command, decodeCommand, encodeCommand, refusalOf, type WriteStamp } from './command.js'
 import { ACCESSES, type AuthChange } from './auth-state.js'
+import { MAX_CLUSTER_VERSION } from './cluster-version.js'
+import { kindNumbered, Wrapper } from './command-kinds.js'
 import { COMMAND_TRAITS } from './command-traits.js'
 import { MAX_CLIENT_FRAME_BYTES } from '../protocol/requests.js'
 import { MAX_COMMAND_BYTES, MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_SERIES_PUTS } from './limits.js'
+import { readStamp, writeStamp } from './stamp-codec.js'
 
 const natural = fc.oneof(fc.nat(200), fc.maxSafeNat())
 const positive = natural.map((n) => Math.max(1, n))
@@ -20,14 +24,14 @@ const dependentStamp = (...fields: ('dependsOn' | 'follows')[]) =>
     ...one,
     ...Object.fromEntries(fields.map((name, at) => [name, Math.floor(number / (at + 1)) % one.sequence])),
   }))
-const STAMPS: fc.Arbitrary<WriteStamp | null>[] = [
-  fc.constant(null),
-  plainStamp,
-  orderedStamp,
-  dependentStamp('dependsOn'),
-  dependentStamp('follows'),
-  dependentStamp('dependsOn', 'follows'),
-]
+/** A new field of a stamp does not compile without its row. */
+const STAMPS_WITH: Record<Exclude<keyof WriteStamp, 'sequence' | 'firstUnanswered'>, fc.Arbitrary<WriteStamp>> = {
+  session: plainStamp,
+  isOrdered: orderedStamp,
+  dependsOn: dependentStamp('dependsOn'),
+  follows: dependentStamp('follows'),
+}
+const STAMPS: fc.Arbitrary<WriteStamp | null>[] = [fc.constant(null), ...Object.values(STAMPS_WITH), dependentStamp('dependsOn', 'follows')]
 
 const [key, value, ttlMs, user, role] = [bytes, bytes, natural, fc.string(), fc.string()]
 
@@ -116,6 +120,22 @@ describe('command codec', () => {
     for (const commands of commandsOf(type)) fc.assert(fc.property(commands, roundTrips))
   })
 
+  it('round-trips every kind of stamp from cluster version 8 on, whichever version introduced the command', () => {
+    fc.assert(
+      fc.property(fc.oneof(...STAMPS), fc.integer({ min: 1, max: 8 }), (stamp, kindVersion) => {
+        const writer = new ByteWriter(64)
+        writeStamp(writer, stamp, 8, kindVersion)
+        const reader = new ByteReader(writer.take(), 'stamp')
+        expect(readStamp(reader, 8, kindVersion, null)).toEqual(stamp)
+        expect(reader.remaining).toBe(0)
+      }),
+    )
+  })
+
+  it('gives each type of command a number that no wrapper has', () => {
+    for (const number of Object.values(Wrapper)) expect(kindNumbered(number)).toBeUndefined()
+  })
+
   it('rejects mutated or truncated bytes with a BalsaError, unless they encode a command exactly', () => {
     fc.assert(
       fc.property(command, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (given, position, flip, cut) => {
@@ -144,10 +164,14 @@ describe('command codec', () => {
     }
     expect(code([7, 4])).toBe('VERSION_MISMATCH')
     expect(code([8, 4])).toBe('VERSION_MISMATCH')
-    expect(code([10, 4])).toBe('VERSION_MISMATCH')
-    for (const kind of [4, 24]) expect([code([13, kind]), code([15, kind])]).toEqual(['VERSION_MISMATCH', 'VERSION_MISMATCH'])
-    expect([code([14, 4]), code([12, 24])]).toEqual(['VERSION_MISMATCH', 'VERSION_MISMATCH'])
-    expect([code([12, 25]), code([15, 25, 0]), code([15, 25, 1, 2, 1, 2])]).toEqual(['VERSION_MISMATCH', 'MALFORMED', 'MALFORMED'])
+    expect(code([9 + MAX_CLUSTER_VERSION, 4])).toBe('VERSION_MISMATCH')
+    const put = [4, 0, 1, 97, 0]
+    expect(code([9, ...put])).toBe('decoded')
+    for (let version = 2; version <= MAX_CLUSTER_VERSION; version++) expect(code([8 + version, ...put])).toBe('VERSION_MISMATCH')
+    expect(code([12, 24])).toBe('VERSION_MISMATCH')
+    expect(code([12, 25])).toBe('VERSION_MISMATCH')
+    expect(code([15, 25, 0])).toBe('MALFORMED')
+    expect(code([15, 25, 1, 2, 1, 2])).toBe('MALFORMED')
     expect(code([9, 99])).toBe('VERSION_MISMATCH')
     expect(code([])).toBe('MALFORMED')
     expect(code([9, 2, 0])).toBe('MALFORMED')
