@@ -4,19 +4,18 @@ import { simulate } from './simulation/simulate.js'
 type State = { n: number }
 
 /**
- * Creates a cluster whose members have diverged. At cluster version 2 every member runs each command itself, so one call of `add` increases
- * `n` by a different amount, `stepOf(member, leader)`, on different members.
+ * Creates a cluster that is about to switch to replicating changes, and whose members have diverged, as after commands of release 0.2.0
+ * that were not deterministic. Each member's `n` is `valueOf(member, leader)`.
  */
-async function diverged(stepOf: (member: number, leader: number) => number, seed = 1) {
-  let [isHeldBack, leader] = [true, 0]
-  const simulation = await simulate<State>(
-    (member) => ({ initial: { n: 0 }, commands: { add: (state) => (state.n += stepOf(member, leader)) } }),
-    { seed, isHeldBack: () => isHeldBack },
-  )
-  leader = await simulation.cluster.leader()
-  await simulation.call(leader, 'add')
-  await simulation.cluster.converge()
-  isHeldBack = false
+async function diverged(valueOf: (member: number, leader: number) => number, seed = 1) {
+  const program = { initial: { n: 0 }, commands: { add: (state: State) => (state.n += 1) } }
+  const simulation = await simulate<State>(() => program, { seed, awaitsReady: false })
+  const { cluster, instance } = simulation
+  const leader = await cluster.leader()
+  for (const member of cluster.members) {
+    expect(instance(member).machine.data.mode).toBe('calls')
+    Object.assign(instance(member).machine.data, { state: { n: valueOf(member, leader) } })
+  }
   return { ...simulation, leader }
 }
 
@@ -45,16 +44,6 @@ describe('the switch to replicating changes', () => {
     cluster.resume(slow)
     await switched()
     expect(await states()).toEqual([{ n: 1 }, { n: 1 }, { n: 1 }])
-  })
-
-  it('the switch to replicating changes waits for a crashed member that may still run the old release', async () => {
-    const { cluster, follower, instance, leader, switched } = await diverged(() => 1)
-    const absent = await follower()
-    cluster.crash(absent)
-    await cluster.advance(20_000)
-    expect(instance(leader).machine.data.mode).toBe('calls')
-    cluster.restart(absent)
-    await switched()
   })
 
   it.each([1, 2, 3, 4, 5, 6])('members converge if the leader crashes while the state is frozen (seed %i)', async (seed) => {

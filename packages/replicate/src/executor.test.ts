@@ -85,17 +85,4 @@ describe('a new field', () => {
     const { call } = await simulate<State>(() => ({ initial: { n: 5, visits: 0 }, commands, migrations }))
     expect(await call(1, 'visit')).toBe(1)
   })
-
-  it('migrations wait for the switch to replicating changes, and the member serves calls until then', async () => {
-    let [release, isHeldBack] = [{}, true]
-    const { cluster, call, restart, instance } = await simulate<State>(() => ({ initial: { n: 5 }, commands, ...release }), {
-      isHeldBack: () => isHeldBack,
-    })
-    release = { migrations }
-    for (const member of cluster.members) await restart(member)
-    expect(await call(1, 'add')).toBe(6)
-    isHeldBack = false
-    await cluster.until(() => instance(1).machine.data.mode === 'frozen')
-    expect(await call(1, 'visit')).toBe(13)
-  })
 })

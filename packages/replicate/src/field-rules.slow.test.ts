@@ -233,11 +233,9 @@ describe('a saved state in from', () => {
     [[1], [2, 3]],
     [new Map([[1, 1]]), new Map([[2, { n: 2 }]])],
     [new Set([1]), new Set([2])],
-  ])('replaces %o at any cluster version', async (initial, state) => {
-    for (const maxClusterVersion of [2, undefined]) {
-      const program = { initial, commands, maxClusterVersion }
-      expect(await (await testCluster({ size: 1, ...program, from: { ...program, state } })).read(whole)).toEqual(state)
-    }
+  ])('replaces %o', async (initial, state) => {
+    const program = { initial, commands }
+    expect(await (await testCluster({ size: 1, ...program, from: { ...program, state } })).read(whole)).toEqual(state)
   })
 
   it('must have the type of initial', async () => {

@@ -9,13 +9,13 @@ function importAll(state: State, items: number[]): void {
   for (const item of items) void Promise.resolve().then(() => [state.items.push(item), state.items.shift(), state.tags.add(item)])
 }
 
-it.each([2, 4])('a write after a command has returned is dropped and reported once (cluster version %i)', async (maxClusterVersion) => {
+it('a write after a command has returned is dropped and reported once', async () => {
   const initial = { items: [0], tags: new Set<number>() }
-  const { call, follower, errors, states } = await simulate<State>(() => ({ initial, commands: { importAll }, maxClusterVersion }))
+  const { call, follower, errors, states } = await simulate<State>(() => ({ initial, commands: { importAll } }))
   await call(await follower(), 'importAll', [1, 2])
   expect(await states()).toEqual([initial, initial, initial])
   const named = expect.stringContaining('command "importAll" changed the state after it had returned')
-  expect(errors).toEqual(maxClusterVersion === 2 ? [named, named, named] : [named])
+  expect(errors).toEqual([named])
 })
 
 it("a write from an interrupted command's callback is dropped and reported", async () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '@balsa/raft/internal'
 import { writeRecord } from './entries.js'
 import { encodeValue } from '../../node/src/replica/values.js'
-import { simulate } from './simulation/simulate.js'
+import { backupWithoutSchema, simulate } from './simulation/simulate.js'
 import type { Commands, Definition } from './program.js'
 
 type State = Record<string, unknown>
@@ -10,9 +10,9 @@ type Release = Partial<Definition<State, Commands<State>>>
 
 const commands = { drop: (state: State, key: string) => delete state[key], mean: (state: State) => [state['apple'] ?? 0, 0 / 0] }
 
-async function deployed(first: Release, size = 1) {
+async function deployed(first: Release, size = 1, backup: Uint8Array[] = []) {
   let release = first
-  const simulation = await simulate<State>(() => ({ initial: {}, commands, ...release }), { size, snapshots: { maxLogBytes: 100 } })
+  const simulation = await simulate<State>(() => ({ initial: {}, commands, ...release }), { size, backup, snapshots: { maxLogBytes: 100 } })
   const deploy = async (next: Release) => {
     release = next
     for (const member of simulation.cluster.members) await simulation.restart(member)
@@ -54,7 +54,7 @@ describe('a field added to the `initial` option', () => {
   })
 
   it('a state from before cluster version 4 does not get a field of `initial` that it lacks, and this is logged once', async () => {
-    const { deploy, errors } = await deployed({ initial: { n: 0 }, maxClusterVersion: 3 })
+    const { deploy, errors } = await deployed({ initial: { n: 0, visits: 0 } }, 1, await backupWithoutSchema({ n: 0 }))
     for (let starts = 0; starts < 2; starts++) expect(await deploy({ initial: { n: 0, visits: 0 } })).toEqual({ n: 0 })
     expect(errors).toEqual([expect.stringContaining('state.visits')])
     expect(await deploy({ initial: { n: 0, visits: 0, max: 3 } })).toEqual({ n: 0, max: 3 })

@@ -9,7 +9,7 @@ it.each([
   [{ migrations: { load: async () => 1 } }, /migrations.load must be a synchronous/],
   [{ migrations: { load: { run: () => 1, compatibel: true } } }, /migrations.load must be a function, or/],
   [{ migrations: { load: { compatible: true } as never } }, /migrations.load.run must be a synchronous/],
-  [{ maxClusterVersion: 1 }, /at least 2/],
+  [{ maxClusterVersion: 5 }, /at least 6/],
   [{ version: NaN }, /version must be/],
   [{ migrations: new Map([[1 as never, () => 1]]) }, /must be a string/],
   [{ commands: {} }, /commands is missing or empty/],

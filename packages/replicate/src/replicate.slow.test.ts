@@ -59,20 +59,6 @@ describe('replicate', { timeout: 60_000 }, () => {
     expect([await upgraded.commands.double(), await a.commands.double()]).toEqual([6, 12])
   })
 
-  it('at cluster version 2, stops an instance that lacks a command in its log, and loses nothing', async () => {
-    const place = { ...(await placesFor('a'))('a'), maxClusterVersion: 2 }
-    const first = await open(place, { add, double })
-    await first.commands.add(3)
-    await first.commands.double()
-    const crashed = { ...place, dataDir: `${place.dataDir}-copy` }
-    await cp(place.dataDir, crashed.dataDir, { recursive: true, filter: (path) => !/lock|spare/i.test(path.slice(place.dataDir.length)) })
-    await first.close()
-    const old = await open(crashed, { add })
-    await expect(old.read(({ n }) => n)).rejects.toMatchObject({ code: 'STOPPED', message: expect.stringContaining('command "double"') })
-    expect(await old.closed).toMatchObject({ code: 'STATE_MACHINE_FAILED' })
-    expect(await (await open(crashed, { add, double })).read(({ n }) => n)).toBe(6)
-  })
-
   it('stops an instance whose migration throws, and runs the corrected migration on the unchanged state', async () => {
     const place = (await placesFor('a'))('a')
     const first = await open(place, { add })
@@ -84,15 +70,15 @@ describe('replicate', { timeout: 60_000 }, () => {
     expect(await (await open(place, { add }, { scale: double })).read(({ n }) => n)).toBe(6)
   })
 
-  it("on() refuses an unknown event, and a member stops if maxClusterVersion is below its data's version", async () => {
+  it('on() refuses an unknown event, and the version in the status is accepted as maxClusterVersion', async () => {
     const place = (await placesFor('a'))('a')
     const counter = await open(place, { add })
     expect(() => counter.on('change' as never, () => undefined)).toThrow(/unknown event "change"/)
     await counter.commands.add(1)
     expect(counter.status().clusterVersion).toBe(6)
     await counter.close()
-    const held = { ...place, maxClusterVersion: 2 }
-    expect(await (await open(held, { add })).closed).toMatchObject({ code: 'VERSION_MISMATCH' })
+    const held = await open({ ...place, maxClusterVersion: 6 }, { add })
+    expect(await held.commands.add(1)).toBe(2)
   })
 
   it('accepts an argument on a follower that is too large for a peer call', async () => {

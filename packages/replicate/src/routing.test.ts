@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { simulate } from './simulation/simulate.js'
+import { backupWithoutSchema, simulate } from './simulation/simulate.js'
 import type { Commands, Definition } from './program.js'
 
 type State = { balance: number }
@@ -40,17 +40,6 @@ describe('during a deploy', () => {
     expect([await deposit(first), await deposit(second), await deposit(leader)]).toEqual([510, 515, 520])
   })
 
-  it('below cluster version 4, a migrated member runs its own calls, and warns that older members still run commands', async () => {
-    const releases = new Map<number, Release>()
-    const held = { ...DOLLARS, maxClusterVersion: 3 }
-    const { call, follower, restart, errors } = await simulate<State>((member) => releases.get(member) ?? held)
-    const member = await follower()
-    await call(member, 'deposit', 10)
-    releases.set(member, CENTS)
-    await restart(member)
-    expect([await call(member, 'deposit', 5), errors]).toEqual([1500, [expect.stringContaining('until all members support')]])
-  })
-
   it('during a deploy, calls wait while no member that has the new migration is running', async () => {
     const { cluster, leader, first, deploy, deposit } = await bank()
     await deploy(first, CENTS)
@@ -83,12 +72,14 @@ describe('a rollback', () => {
   })
 
   it.each([
-    [3, 5],
-    [4, 'FEATURE_UNAVAILABLE'],
-  ])('a program may drop only the migrations from before cluster version 4 (%i)', async (maxClusterVersion, outcome) => {
-    let release: Release = { ...CENTS, maxClusterVersion }
-    const { restart, call } = await simulate<State>(() => release, { size: 1 })
-    for (release of [CENTS, DOLLARS]) await restart(1)
+    { migratedBy: '0.3.0', outcome: 5 },
+    { migratedBy: 'this release', outcome: 'FEATURE_UNAVAILABLE' },
+  ])('a program may drop only a migration from before cluster version 4 (run by $migratedBy)', async ({ migratedBy, outcome }) => {
+    let release: Release = CENTS
+    const backup = migratedBy === '0.3.0' ? await backupWithoutSchema({ ...CENTS.initial }, ['toCents']) : []
+    const { restart, call } = await simulate<State>(() => release, { size: 1, backup })
+    release = DOLLARS
+    await restart(1)
     expect(await call(1, 'deposit', 5).catch(({ code }: { code: string }) => code)).toBe(outcome)
   })
 })

@@ -51,15 +51,6 @@ describe('testCluster with commands', () => {
     expect(cluster.members.map((member) => cluster.query(member, ({ n }) => n))).toEqual([0, 0, 0])
   })
 
-  it('reports a command that reads the clock or uses random numbers at cluster version 2', async () => {
-    const commands = { add: (list: number[]) => list.push(1), now: () => Date.now(), draw: () => Math.random() < 2 }
-    for (const name of ['now', 'draw'] as const) {
-      const cluster = await testCluster({ maxClusterVersion: 2, initial: [] as number[], commands })
-      expect(await cluster.commands.add()).toBe(1)
-      await expect(cluster.commands[name]()).rejects.toThrow(`command "${name}" is not deterministic`)
-    }
-  })
-
   it('gives all members the result of a non-deterministic command', async () => {
     let outside = 0
     const cluster = await testCluster({ initial: { n: 0 }, commands: { set: (state) => (state.n = Date.now() + outside++) } })

@@ -53,7 +53,7 @@ export class RawClient {
   /** Connects and completes the native protocol's handshake. */
   static async balsa(address: string): Promise<RawClient> {
     const client = await RawClient.connect(address, { decode: true })
-    client.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 1, max: 1 } }))
+    client.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 3, max: 3 } }))
     await client.until(() => client.responses.length === 1)
     return client
   }

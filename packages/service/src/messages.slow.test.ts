@@ -12,8 +12,8 @@ const outcomeOf = (call: Promise<unknown>): Promise<string> =>
     (error: { code: string }) => error.code,
   )
 
-async function setUp(kind: 'client' | 'member' = 'client', version = MAX_CLUSTER_VERSION) {
-  const cluster = await ServiceCluster.start([version, version, version])
+async function setUp(kind: 'client' | 'member' = 'client') {
+  const cluster = await ServiceCluster.start([1, 2, 3].map(() => MAX_CLUSTER_VERSION))
   const follower = cluster.withRole('follower')
   const store: Store = kind === 'client' ? cluster.clientOf(follower) : cluster.storeOn(follower)
   const events = await cluster.run(cluster.storeOn(follower).startWatch({ prefix: '' }, { only: 'puts' }))
@@ -121,12 +121,6 @@ it('sends messages alone if together they exceed the limit of the members', asyn
 it('gives large messages entries of their own', async () => {
   const { store, entriesOf } = await setUp()
   expect(await entriesOf(() => Promise.all(upTo(8).map(() => store.channel('c').publish('x'.repeat(300_000)))))).toBe(8)
-})
-
-it('sends each message alone below cluster version 7', async () => {
-  const { written, entriesOf, publish } = await setUp('client', 6)
-  expect(await entriesOf(() => Promise.all(upTo(50).map((at) => publish(at))))).toBe(50)
-  expect(await written()).toEqual(upTo(50).map(String))
 })
 
 it("delivers a burst that exceeds a session's results, with the largest maxInFlight", async () => {

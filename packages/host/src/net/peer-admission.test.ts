@@ -242,7 +242,7 @@ describe('a member whose address has changed', () => {
 describe('a member whose address was taken by another', () => {
   it('ends the backoff and redials a member as soon as that member connects to us', async () => {
     const a = await bench.start(one, {}, { clock: new ManualClock() })
-    const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 1, incarnation: 33 })
+    const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 7, incarnation: 33 })
     const other = await bench.fakePeer(Buffer.concat([PEER_MAGIC, encodeFrame(welcome, crc32)]))
     a.transport.setPeers([member(two, other.address)])
     await until(() => a.events.filter(({ type }) => type === 'disconnected').length === 2, 'both lanes to back off')

@@ -68,7 +68,7 @@ it('returns a response on the connection of a peer that began with a ping', asyn
   expect(node.transport.statistics).toMatchObject({ sent: 5, writes: 5, dropped: 0 })
 })
 
-it('returns no response to a peer that began with a message, as releases up to 0.8.0 do', async () => {
+it('returns no response to a peer that began with a message', async () => {
   const { send } = await follower([HEARTBEAT, PING])
   expect(await send()).toBe('link')
 })
@@ -109,6 +109,6 @@ it("responds on its own link after the peer's connection has ended", async () =>
 
 it('drops a response that needs a later cluster version than the peer has', async () => {
   const { node } = await follower()
-  node.transport.send(two, 'control', Uint8Array.of(9), 2, true)
+  node.transport.send(two, 'control', Uint8Array.of(9), 8, true)
   expect(node.transport.statistics.dropped).toBe(1)
 })

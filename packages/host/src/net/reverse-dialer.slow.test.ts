@@ -18,13 +18,11 @@ interface Pair {
   /** The address of the first member, which leads nowhere. */
   readonly stale?: string
   readonly sockets?: PeerSockets
-  readonly maxVersion?: number
 }
 
-async function pair({ stale = REFUSING, sockets = PLAIN_SOCKETS, maxVersion }: Pair = {}) {
+async function pair({ stale = REFUSING, sockets = PLAIN_SOCKETS }: Pair = {}) {
   const a = await bench.start(one, PATIENT, { sockets, peerAddress: () => stale })
   const b = await bench.start(two, PATIENT, { sockets })
-  if (maxVersion !== undefined) a.transport.setVersions({ min: 1, max: maxVersion })
   for (const node of [b, a]) node.transport.setPeers([member(one, stale), member(two, b.address)])
   return { a, b }
 }
@@ -97,13 +95,6 @@ describe('a member that cannot dial its peer', () => {
       return failures(b).length >= before + 6
     }, 'more dials')
     expect(b.transport.statistics.dropped).toBe(dropped)
-  })
-
-  it('sends no request to a peer of an earlier cluster version', async () => {
-    const { a, b } = await pair({ maxVersion: 5 })
-    await until(() => failures(b).length >= 12, 'several dials')
-    expect(b.transport.peerVersion(one)).toBeNull()
-    expect(a.events).toEqual([])
   })
 
   it("refuses a connection that is opened with another host's certificate", async () => {

@@ -7,12 +7,11 @@ import { ValuePatcher } from './value-patcher.js'
 
 const { bytes, digest } = fixture('buffered')
 
-async function store(format: string): Promise<string> {
+async function store({ isNewer = false } = {}): Promise<string> {
   const dataDir = await newDirectory()
   await plant(new NodeFileSystem(), `${dataDir}/tables`, bytes)
-  if (format === 'LMDB') return dataDir
   const backend = await open(`${dataDir}/tables`)
-  if (format === 'newer') {
+  if (isNewer) {
     backend.write(9, (batch) => {
       batch.put('current', 'key0302', Buffer.from('newer'.padEnd(60)))
       batch.put('history', 'key0001', Buffer.from('newer'.padEnd(20_000)))
@@ -23,13 +22,8 @@ async function store(format: string): Promise<string> {
   return dataDir
 }
 
-it.each([
-  ['LMDB', 'LMDB'],
-  ['LMDB', 'engine'],
-  ['engine', 'LMDB'],
-  ['engine', 'engine'],
-])("repairs corrupt values in %s files from a peer's %s files, but never from a newer value", async (format, peerFormat) => {
-  const [own, newer, same] = [await store(format), await store('newer'), await store(peerFormat)]
+it('repairs corrupt values from a peer, but never from a newer value', async () => {
+  const [own, newer, same] = [await store(), await store({ isNewer: true }), await store()]
   expect(await new ValuePatcher(own).findDamage()).toBeNull()
   for (const text of ['value 151;', 'large 1;'.padEnd(500)]) await damage(`${own}/tables`, text)
   await expect(verifyTables(own)).rejects.toMatchObject({ code: 'CORRUPT' })

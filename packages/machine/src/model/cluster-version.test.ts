@@ -21,12 +21,10 @@ it('encodes old commands in format 9 and version 2 commands in format 10, and re
   }
 })
 
-it('refuses new commands until the cluster version rises, and always refuses internal commands from clients', () => {
+it('admits a command that will follow the first raise, refuses it in a log before that, and admits no internal command', () => {
   const machine = new DrivenMachine()
-  expect(machine.admit(increment)?.message).toBe('increment needs cluster version 2, but the cluster is at version 1')
-  expect(machine.run(increment)).toEqual({ type: 'refused', code: 'FEATURE_UNAVAILABLE' })
-  machine.run(epoch(1))
   expect(machine.admit(increment)).toBeNull()
+  expect(machine.run(increment)).toEqual({ type: 'refused', code: 'FEATURE_UNAVAILABLE' })
   for (const command of [epoch(2), { type: 'space', full: false }, { type: 'advance' }] as const)
     expect(machine.admit({ ...command, user: '' })?.code).toBe('INVALID')
 })
@@ -43,8 +41,9 @@ it('stores the cluster version in the tables and in snapshots, but writes no rec
   await machine.copy({ backend: received })
   for (const tables of [backend, received])
     expect(new DrivenMachine({ backend: tables }).epoch).toEqual({ number: 1, id: 7, term: 1, revision: 2 })
-  expect(() => new DrivenMachine({ backend, maxClusterVersion: 1 })).toThrow(NEWER)
-  await expect(machine.copy({ maxClusterVersion: 1 })).rejects.toThrow(NEWER)
+  machine.run(epoch(8, { clusterVersion: 8 }))
+  expect(() => new DrivenMachine({ backend, maxClusterVersion: 7 })).toThrow(NEWER)
+  await expect(machine.copy({ maxClusterVersion: 7 })).rejects.toThrow(NEWER)
 })
 
 it.each([
@@ -60,10 +59,10 @@ it.each([
 })
 
 it('throws NEWER_VERSION for an unsupported cluster version or transaction operation', () => {
-  expect(() => machineAfter(epoch(1, { clusterVersion: 8 }))).toThrow(NEWER)
-  expect(() => new DrivenMachine({ maxClusterVersion: 1 }).run(epoch(1))).toThrow(NEWER)
+  expect(() => machineAfter(epoch(1, { clusterVersion: 99 }))).toThrow(NEWER)
+  expect(() => new DrivenMachine({ maxClusterVersion: 7 }).run(epoch(1, { clusterVersion: 8 }))).toThrow(NEWER)
   const unknown = encodeCommand(put('a')).slice()
   unknown[7] = 99
   expect(() => new DrivenMachine().run(unknown)).toThrow(/newer version.*transaction operation 99/)
-  expect(() => new DrivenMachine({ maxClusterVersion: 0 })).toThrow('at least 1')
+  expect(() => new DrivenMachine({ maxClusterVersion: 6 })).toThrow('at least 7')
 })

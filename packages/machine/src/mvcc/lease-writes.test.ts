@@ -82,7 +82,6 @@ it('needs write permission on the keys to renew a lease, and read permission to 
     { ...renew(1n), user: 'app' },
     { ...renew(2n), user: 'app' },
   ]
-  expect([machine.admit(own), machine.admit(foreign)?.code]).toEqual([null, 'PERMISSION_DENIED'])
   // At cluster version 1 the unauthorized renewal must still succeed, as it does in release 0.1.0.
   expect(machine.run(foreign)).toMatchObject({ ttlMs: 1000 })
   expect(machine.run(epoch(1), foreign)).toEqual({ type: 'refused', code: 'PERMISSION_DENIED' })

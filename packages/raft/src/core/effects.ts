@@ -61,8 +61,6 @@ export type Input =
     }
   /** The result of opening a handle: it holds the state that `meta` describes. */
   | { readonly type: 'snapshotOpened'; readonly peer: MemberId; readonly meta: SnapshotMeta }
-  /** The former name of `snapshotOpened`. */
-  | { readonly type: 'snapshotOffered'; readonly peer: MemberId; readonly meta: SnapshotMeta }
   /** The snapshot for this peer could not be opened or read, so the transfer must restart. `needsSpace`: its copy does not fit. */
   | { readonly type: 'snapshotReadFailed'; readonly peer: MemberId; readonly reason?: string; readonly needsSpace?: boolean }
   /** The result of a snapshotChunk effect that did not complete the file. The next chunk must start at `nextOffset`. */
@@ -153,7 +151,7 @@ export interface Effects {
   /** Entries to read from storage for a peer. The result is a `loaded` input. */
   readonly loads: readonly { readonly peer: MemberId; readonly from: LogIndex; readonly to: LogIndex; readonly maxBytes: number }[]
   /** To be executed in order, and before `snapshotReads`. */
-  readonly snapshotHandles?: readonly SnapshotHandleEffect[] | undefined
+  readonly snapshotHandles: readonly SnapshotHandleEffect[] | undefined
   /** Snapshot chunks to read from a peer's handle. The result is a `snapshotRead` input. */
   readonly snapshotReads: readonly {
     readonly peer: MemberId

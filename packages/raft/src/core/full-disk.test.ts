@@ -61,6 +61,7 @@ describe('a copy of the state that does not fit', () => {
 
   it('causes no handover while another peer receives a snapshot', () => {
     const node = new IsolatedCore({ checkQuorum: false, log: [1, 1, 1, 1, 1] }).lead()
+    node.opensSnapshots = true
     node.receive(ackFrom(2, 2, 6))
     node.step({ type: 'applied', index: asIndex(6) })
     node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(5) })

@@ -6,6 +6,7 @@ import { DEFAULT_ELECTION_TIMEOUT_MS } from './options.js'
 /** Returns a leader with entries 1 to 5. Peer 2 has all of them, and peer 3 has acknowledged `third`. */
 function leading(third: number | null): IsolatedCore {
   const node = new IsolatedCore({ checkQuorum: false, log: [1], absenceMs: 5000 }).lead()
+  node.opensSnapshots = true
   node.receive(ackFrom(2, 2, 2))
   if (third !== null) node.receive(ackFrom(3, 2, third))
   node.propose('a', 'b', 'c')

@@ -22,6 +22,7 @@ const plain = { preVote: false, checkQuorum: false } as const
 /** Returns the leader of term 2, with a snapshot of entries 1 to 4 and a log that ends with its no-op at 6. */
 const compactedLeader = (snapshotWindowBytes = 4): IsolatedCore => {
   const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1, 1], snapshotChunkBytes: 4, snapshotWindowBytes }).lead()
+  node.opensSnapshots = true
   node.receive(ackFrom(3, 2, 6))
   node.step({ type: 'applied', index: asIndex(6) })
   node.disk.writeSnapshot(snapshotOf(4, 1))
@@ -236,7 +237,7 @@ describe('7 the leader', () => {
     const chunks = 200
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     node.snapshotReads = []
-    node.step({ type: 'snapshotOffered', peer: asMemberId(2), meta: { ...snapshotOf(6, 2), sizeBytes: 4 * chunks, form: 'state' } })
+    node.step({ type: 'snapshotOpened', peer: asMemberId(2), meta: { ...snapshotOf(6, 2), sizeBytes: 4 * chunks, form: 'state' } })
     let [stored, carried] = [0, 0]
     for (; stored < 4 * chunks && carried < 10 * chunks; carried++) {
       for (let ms = chunkMs + (carried === 20 ? pauseMs : 0); ms > 0; ms -= 40) {
@@ -261,20 +262,20 @@ describe('7 the leader', () => {
     expect(node.snapshotReads.filter(({ offset }) => offset === 0)).toHaveLength(1)
   })
 
-  it('a leader switches to sending a copy of the state when one is offered in place of the snapshot', () => {
+  it('a leader switches to sending a copy of the state when one is opened in place of the snapshot', () => {
     const node = compactedLeader(8)
     const state = { ...snapshotOf(6, 2), sizeBytes: 20, checksum: 77, form: 'state' as const }
-    node.step({ type: 'snapshotOffered', peer: asMemberId(2), meta: state })
+    node.step({ type: 'snapshotOpened', peer: asMemberId(2), meta: state })
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     node.snapshotReads = []
-    node.step({ type: 'snapshotOffered', peer: asMemberId(2), meta: { ...state, index: asIndex(3) } })
+    node.step({ type: 'snapshotOpened', peer: asMemberId(2), meta: { ...state, index: asIndex(3) } })
     expect(node.snapshotReads).toEqual([])
-    node.step({ type: 'snapshotOffered', peer: asMemberId(2), meta: state })
+    node.step({ type: 'snapshotOpened', peer: asMemberId(2), meta: state })
     expect(node.snapshotReads).toMatchObject([
       { offset: 0, meta: state },
       { offset: 4, meta: state },
     ])
-    // The leader keeps only the entries that follow the offered state, not all those that follow the earlier snapshot.
+    // The leader keeps only the entries that follow the opened state, not all those that follow the earlier snapshot.
     node.step({ type: 'snapshotTaken', meta: snapshotOf(6, 2), firstIndexToKeep: asIndex(7) })
     expect(node.core.firstIndex).toBe(7)
     node.receive(installResponse(2, 2, 6, 'installed'))

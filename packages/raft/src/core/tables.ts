@@ -117,7 +117,6 @@ const notLeader = {
   loaded: ignore,
   snapshotRead: ignore,
   snapshotOpened: ignore,
-  snapshotOffered: ignore,
   snapshotReadFailed: ignore,
 } as const
 
@@ -155,7 +154,6 @@ export const inputTable: InputTable = {
     loaded: forPeer((state, _leadership, progress, { from, entries }) => handleLoaded(state, progress, from, entries)),
     snapshotRead: forPeer((state, _leadership, progress, input) => handleSnapshotRead(state, progress, input)),
     snapshotOpened: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOpened(state, progress, meta)),
-    snapshotOffered: forPeer((state, _leadership, progress, { meta }) => handleSnapshotOpened(state, progress, meta)),
     snapshotReadFailed: forPeer((state, leadership, progress, { reason = 'the snapshot could not be read', needsSpace }) => {
       handleSnapshotFailed(state, progress, reason)
       if (needsSpace === true) transferForSpace(state, leadership)

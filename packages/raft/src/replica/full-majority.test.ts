@@ -5,11 +5,8 @@ import { type TestMember, TestReplicas } from './replicas.test-support.js'
 /** The member's disk counts as full until the returned function is called. */
 const fill = ({ lifecycle }: TestMember) => lifecycle.health.space.declare(new BalsaError('DISK_FULL', 'full'))
 
-it.each([
-  [2, 'NO_SPACE'],
-  [1, 'accepted'],
-])('at cluster version %i, a write whose quorum reports a full disk is %s', async (maxClusterVersion, expected) => {
-  const cluster = await TestReplicas.open(3, { maxClusterVersion })
+it('a write whose quorum reports a full disk is refused', async () => {
+  const cluster = await TestReplicas.open(3)
   const leader = await cluster.leader()
   const followers = cluster.members.filter((member) => member !== leader) as [TestMember, TestMember]
   let shortages: (() => void)[] = []
@@ -24,9 +21,9 @@ it.each([
       ),
     )
   }
-  expect([await write(true, false), await write(true, true), await write(false, true)]).toEqual(['accepted', expected, 'accepted'])
+  expect([await write(true, false), await write(true, true), await write(false, true)]).toEqual(['accepted', 'NO_SPACE', 'accepted'])
   await cluster.crash(followers[0])
-  expect(await write(false, true)).toBe(expected)
+  expect(await write(false, true)).toBe('NO_SPACE')
   await cluster.close()
 })
 

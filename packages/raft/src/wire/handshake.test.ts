@@ -23,7 +23,7 @@ const hello: PeerHello = {
   memberId: asMemberId(1),
   expectedPeer: asMemberId(2),
   lane: 'append',
-  protocol: { min: 1, max: 1 },
+  protocol: { min: 7, max: 7 },
   clientAddress: '127.0.0.1:2379',
   incarnation: 5,
   peerAddress: '127.0.0.1:2380',
@@ -56,18 +56,14 @@ describe('peer handshake', () => {
     expect(decodePeerHandshake(encodeReverseHello(hello))).toEqual({ type: 'hello', hello, isReverse: true })
   })
 
-  it('sends the token only with a cluster version for which earlier releases allow extra bytes', () => {
-    const stating = { ...hello, tokenId: 99, protocol: { min: 1, max: 6 } }
-    expect(decodePeerHandshake(encodeHello(stating))).toEqual({ type: 'hello', hello: stating })
-    const pinned = { ...hello, protocol: { min: 1, max: 5 } }
-    expect(encodeHello({ ...pinned, tokenId: 99 })).toEqual(encodeHello(pinned))
+  it('sends the token and the process id', () => {
+    const named = { ...hello, tokenId: 98, processId: 99 }
+    expect(decodePeerHandshake(encodeHello(named))).toEqual({ type: 'hello', hello: named })
   })
 
-  it('sends the process id from cluster version 7 on', () => {
-    const named = { ...hello, processId: 99, protocol: { min: 1, max: 7 } }
-    expect(decodePeerHandshake(encodeHello(named))).toEqual({ type: 'hello', hello: named })
-    const pinned = { ...hello, protocol: { min: 1, max: 6 } }
-    expect(encodeHello({ ...pinned, processId: 99 })).toEqual(encodeHello(pinned))
+  it('reads the shorter hello of an old release, so that its refusal can name the versions', () => {
+    const old = { ...hello, protocol: { min: 1, max: 5 } }
+    expect(decodePeerHandshake(encodeHello(old).subarray(0, -2))).toEqual({ type: 'hello', hello: old })
   })
 
   it('commonVersion returns the highest version in both ranges, or null', () => {

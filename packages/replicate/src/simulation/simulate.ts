@@ -1,4 +1,4 @@
-/** Runs the production `Instance` in the simulator. A member may restart with a different program, or be held at cluster version 2. */
+/** Runs the production `Instance` in the simulator. A member may restart with a different program. */
 import { decodeValue } from '@balsa/node/internal'
 import type { Clock } from '@balsa/raft'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
@@ -8,7 +8,8 @@ import { type Commands, type Definition, readProgram } from '../program.js'
 import { collect } from '../state/slices.js'
 
 type Options = Partial<TestClusterOptions<unknown, unknown, unknown>> & {
-  readonly isHeldBack?: () => boolean
+  /** Whether to wait until all members serve. Default true. */
+  readonly awaitsReady?: boolean
   /** Every member starts from this backup. */
   readonly backup?: readonly Uint8Array[]
 }
@@ -76,7 +77,6 @@ class Processes {
 
 interface Running {
   readonly assembly: Assembly
-  readonly maxVersion: number
   instance?: Instance
   clock?: Clock
 }
@@ -99,9 +99,18 @@ export interface Simulation<State> {
   readonly states: () => Promise<State[]>
 }
 
+/** Returns a backup as release 0.3.0 wrote it: without a record of fields or of required migrations. */
+export function backupWithoutSchema(state: object, migrated: readonly string[] = []): Promise<Uint8Array[]> {
+  const program = readProgram({ initial: state, commands: { nothing: () => undefined } })
+  const resolved = (): Promise<void> => Promise.resolve()
+  const machine = assemble(program, { pause: resolved, keepAside: resolved, onMistake: () => undefined }).newMachine()
+  Object.assign(machine.data, { state, migrated, mode: 'changes' })
+  return collect(machine.backup())
+}
+
 export async function simulate<State extends object>(
   programOf: (member: number) => Definition<State, Commands<State>>,
-  { isHeldBack = () => false, backup, ...options }: Options = {},
+  { awaitsReady = true, backup, ...options }: Options = {},
 ): Promise<Simulation<State>> {
   const running = new Map<number, Running>()
   const errors: string[] = []
@@ -126,7 +135,7 @@ export async function simulate<State extends object>(
         keptAside.push({ member, state: copy.data.state })
       }
       const assembly = assemble(program, { pause, keepAside, onMistake })
-      running.set(member, { assembly, maxVersion: program.maxClusterVersion })
+      running.set(member, { assembly })
       const machine = assembly.newMachine()
       const [run, restore] = [machine.run.bind(machine), machine.restore.bind(machine)]
       machine.run = (...args) => processes.guard(() => run(...args))
@@ -137,12 +146,6 @@ export async function simulate<State extends object>(
       return machine
     },
     opened: (replica, ports) => {
-      // Cap the versions that peers report, because the simulated transport always announces the latest version.
-      const limited = (version: number | null, members: readonly number[]) =>
-        version && Math.min(isHeldBack() ? 2 : version, ...members.map((id) => running.get(id)?.maxVersion ?? version))
-      const [ofPeer, ofAll] = [replica.peerVersion.bind(replica), replica.supportedClusterVersion.bind(replica)]
-      replica.peerVersion = (id) => limited(ofPeer(id), [id])
-      replica.supportedClusterVersion = () => limited(ofAll(), [...running.keys()])
       const own = running.get(replica.id)
       if (own)
         Object.assign(own, {
@@ -152,7 +155,7 @@ export async function simulate<State extends object>(
     },
   })
   const simulation = { cluster, errors, errorsByEvent, processes, keptAside, ...controlsOf<State>(cluster, running) }
-  await simulation.ready()
+  if (awaitsReady) await simulation.ready()
   return simulation
 }
 

@@ -269,7 +269,7 @@ describe('the Balsa protocol', () => {
 })
 
 describe('bad input', () => {
-  const hello = frames({ type: 'hello', protocol: { min: 1, max: 1 } })
+  const hello = frames({ type: 'hello', protocol: { min: 3, max: 3 } })
   const broken = Buffer.from(hello)
   broken[4] = (broken[4] ?? 0) ^ 1
 
@@ -367,7 +367,7 @@ describe('limits', () => {
     ['silence', []],
     ['half a magic', [CLIENT_MAGIC.subarray(0, 3)]],
     ['a magic without hello', [CLIENT_MAGIC]],
-    ['half a hello', [CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 1, max: 1 } }).subarray(0, 9)]],
+    ['half a hello', [CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 3, max: 3 } }).subarray(0, 9)]],
   ])('disconnects a client after the handshake timeout: %s', async (_, pieces) => {
     const made = await client(await open())
     made.send(...pieces)
@@ -458,7 +458,7 @@ describe('limits', () => {
     const address = await open({ maxQueuedBytes: 4_000_000, pauseAboveBytes: 1_000_000 })
     const made = await RawClient.connect(address, { reads: false })
     clients.push(made)
-    made.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 1, max: 1 } }))
+    made.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 3, max: 3 } }))
     let id = 0
     const ask = (): void => made.send(frames(...Array.from({ length: 50 }, () => get(++id))))
     ask()

@@ -8,7 +8,7 @@ const mark = (index: number, hash: string): HashMark => ({ index, hash })
 /** Creates a DivergenceWatch for member 1 of `size` members. The other members respond with their entry in `answers`. */
 function watch(size: number, marks: readonly HashMark[]) {
   const clock = new ManualClock()
-  const answers = new Map<string, readonly HashMark[] | 'silent' | 'another'>()
+  const answers = new Map<string, readonly HashMark[] | 'silent'>()
   const lines: { readonly level: string; readonly fields: object; readonly text: string }[] = []
   const write = (level: string) => (fields: object, text: string) => void lines.push({ level, fields, text })
   const ids = Array.from({ length: size - 1 }, (_, at) => at + 2)
@@ -27,8 +27,7 @@ function watch(size: number, marks: readonly HashMark[]) {
     ask: (id): Promise<AdminAnswer> => {
       const answer = answers.get(`c:${id}`) ?? marks
       if (answer === 'silent') return Promise.reject(new BalsaError('UNAVAILABLE', 'unreachable'))
-      const memberId = answer === 'another' ? 99 : id
-      return Promise.resolve({ type: 'stateHashes', memberId, marks: answer === 'another' ? [mark(5, 'x')] : answer })
+      return Promise.resolve({ type: 'stateHashes', memberId: id, marks: answer })
     },
   })
   return { watched, clock, answers, lines, members, own, verdicts }
@@ -37,11 +36,10 @@ function watch(size: number, marks: readonly HashMark[]) {
 const GOOD = [mark(1, 'a'), mark(5, 'b')]
 
 describe('DivergenceWatch', () => {
-  it('reports nothing for members that agree, are unreachable, share no checkpoint or have the wrong id', async () => {
+  it('reports nothing for members that agree, are unreachable or share no checkpoint', async () => {
     const { watched, answers, lines } = watch(5, GOOD)
     answers.set('c:3', 'silent')
     answers.set('c:4', [mark(7, 'z')])
-    answers.set('c:5', 'another')
     await watched.check()
     expect([watched.current, lines]).toEqual([null, []])
   })

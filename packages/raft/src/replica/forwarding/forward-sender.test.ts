@@ -28,11 +28,9 @@ describe('a member that forwards', () => {
     }
   })
 
-  it('forwards only if forwarding is enabled, and never at cluster version 1', async () => {
+  it('forwards only if forwarding is enabled', async () => {
     const off = await forwardingCluster({ forwarding: false })
     expect(await off.cluster.run(Promise.all([off.propose('a'), off.propose('b', { forward: true })]))).toEqual(['NOT_LEADER', 1])
-    const old = await forwardingCluster({ maxClusterVersion: 1 })
-    expect([old.origin.replica.canForward, await old.cluster.run(old.propose('a'))]).toEqual([false, 'NOT_LEADER'])
   })
 
   it.each(['forward', 'forwardResponse'] as const)("returns a forwarded command's result even if %s messages are lost", async (type) => {

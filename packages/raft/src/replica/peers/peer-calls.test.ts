@@ -45,19 +45,17 @@ describe('calls between members', () => {
     expect(await cluster.run(call('hang'))).toBe('OVERLOADED')
   })
 
-  it('refuses a call immediately if the peer is down or at cluster version 1', async () => {
+  it('refuses a call immediately if the peer is down', async () => {
     const { cluster, callee, call } = await setUp()
     await cluster.crash(callee)
     expect(await call('any')).toBe('UNAVAILABLE')
-    await cluster.restart(callee, { maxClusterVersion: 1 })
-    expect(await call('any')).toBe('UNSUPPORTED')
   })
 })
 
 describe("calls that are bound to the leader's term", () => {
   /** `call` goes from a follower to the first leader. The follower receives no Raft messages, so it does not learn of later terms. */
-  async function withUninformedFollower(options = {}) {
-    const { cluster, leader, origin } = await forwardingCluster(options)
+  async function withUninformedFollower() {
+    const { cluster, leader, origin } = await forwardingCluster()
     const codes: number[] = []
     cluster.network.addFilter(({ to, message }) => {
       if (replicaMessageType(message) === 'call') codes.push(message[0] ?? 0)
@@ -92,11 +90,5 @@ describe("calls that are bound to the leader's term", () => {
     const call = (options = {}) => cluster.run(leader.replica.callPeer(origin.id, 'echo', bytesOf(''), termBound(options)))
     await expect(call()).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: leader.id })
     await expect(call({ untilMs: cluster.clock.now() })).rejects.toMatchObject({ code: 'DEADLINE' })
-  })
-
-  it('is sent without the term below cluster version 6', async () => {
-    const { codes, call } = await withUninformedFollower({ maxClusterVersion: 5 })
-    expect(await call()).toBe('leader')
-    expect(codes).toEqual([66])
   })
 })

@@ -38,6 +38,8 @@ export class IsolatedCore {
   core: RaftCore
   nowMs = 0
   diskHeld = false
+  /** Whether a handle opens at once, with the latest snapshot. Otherwise the test responds to `snapshotHandles`. */
+  opensSnapshots = false
   sent: Message[] = []
   events: CoreEvent[] = []
   reads: ReadOutcome[] = []
@@ -48,6 +50,7 @@ export class IsolatedCore {
   snapshotReads: Effects['snapshotReads'][number][] = []
   restored: SnapshotMeta[] = []
   #refs = 0
+  #latestSnapshot: SnapshotMeta | null = null
 
   constructor({ term = 0, votedFor, log = [], configuration = configurationOf([1, 2, 3]), ...options }: IsolatedCoreOptions = {}) {
     this.disk = new TestDisk(configuration)
@@ -62,6 +65,7 @@ export class IsolatedCore {
   }
 
   step(input: Input): void {
+    if (input.type === 'snapshotTaken') this.#latestSnapshot = input.meta
     this.core.step(input, this.nowMs)
     this.take()
   }
@@ -79,6 +83,10 @@ export class IsolatedCore {
     if (effects.restore !== null) this.restored.push(effects.restore)
     if (effects.persist !== null) this.disk.issue(effects.persist)
     if (!this.diskHeld) this.flush()
+    for (const { type, peer } of effects.snapshotHandles ?? []) {
+      const meta = this.#latestSnapshot
+      if (this.opensSnapshots && type === 'open' && meta !== null) this.step({ type: 'snapshotOpened', peer, meta })
+    }
   }
 
   /** Completes all writes. */
