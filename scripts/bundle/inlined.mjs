@@ -8,12 +8,12 @@ import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT } from '../join-modules.mjs'
 import { root } from '../processes.mjs'
 
 const { resolve } = createRequire(import.meta.url)
-const WS = '\0ws'
+const INLINED = /^(?:ws|fastest-levenshtein)$/
 
 /** CommonJS output options. They avoid `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
 const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
 
-export const isExternal = (/** @type {string} */ name) => name !== 'ws' && FOREIGN.test(name)
+export const isExternal = (/** @type {string} */ name) => !INLINED.test(name) && FOREIGN.test(name)
 
 /** @param {import('rolldown').InputOptions} options */
 async function scriptOf(options) {
@@ -42,20 +42,26 @@ const cronerModule = () => `/*! croner\n${readFileSync(join(dirname(resolve('cro
       return module.exports
     }`
 
+function levenshteinModule() {
+  const read = (/** @type {string} */ file) => readFileSync(resolve(`fastest-levenshtein/${file}`), 'utf8')
+  return `/*! fastest-levenshtein\n${read('LICENSE.md')}*/\n${read('esm/mod.js')}`
+}
+
 /** @param {string} name @param {string} text */
 const textModule = (name, text) => `export const ${name} = () => ${JSON.stringify(text)}`
 
 /** @param {ReadonlyMap<string, string>} modules by file name @returns {import('rolldown').Plugin} */
 const replacing = (modules) => ({
   name: 'inlined',
-  resolveId: { filter: { id: /^ws$/ }, handler: () => WS },
+  resolveId: { filter: { id: INLINED }, handler: (name) => `\0${name}` },
   load: (id) => modules.get(basename(id)) ?? null,
 })
 
 export const inlinedLibraries = async () =>
   replacing(
     new Map([
-      [WS, await webSocketModule()],
+      ['\0ws', await webSocketModule()],
+      ['\0fastest-levenshtein', levenshteinModule()],
       ['cron-library.js', cronerModule()],
       ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
     ]),

@@ -20,7 +20,7 @@ beforeEach(async () => void (await store.delete({ prefix: '' })))
 
 const ctl = (line: string, stdin: RunOptions['stdin'] = '', more: RunOptions = {}) =>
   run(['--timeout=60s', ...line.split(' ')], { stdin, environment: { BALSA_ENDPOINTS: cluster.endpoints.join() }, ...more })
-const windows = (text: string, encoding: BufferEncoding): Buffer => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, encoding)
+const windows = (text: string, encoding: BufferEncoding = 'utf8'): Buffer => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, encoding)
 const count = async (): Promise<number> => (await store.range({ prefix: '' }, { countOnly: true })).count
 const EVENTS = ['invoke', 'ok'].map((type) => ({ process: 0, type, f: 'put', key: 'k', value: 'é' }))
 const HISTORY = EVENTS.map((event) => JSON.stringify(event)).join('\n')
@@ -30,14 +30,15 @@ describe.each([
   ['txn', '{"success":[{"type":"put","key":"k","value":"é"}]}\n'],
   ['import', '{"key":"k","value":"é"}\n\n'],
 ])('%s of %j', (command, text) => {
-  it.each(['utf8', 'utf16le'] as const)('reads %s with BOM and CRLF', async (encoding) => {
-    expect(await ctl(command, windows(text, encoding))).toMatchObject({ code: 0, err: '' })
+  it('reads it with a BOM and CRLF', async () => {
+    expect(await ctl(command, windows(text))).toMatchObject({ code: 0, err: '' })
     expect((await store.get('k'))?.text()).toBe('é')
   })
 })
 
-it.each(['txn', 'import', 'check-history -', 'user add ann'])('%s rejects Latin-1', async (command) => {
-  expect(await ctl(command, Buffer.from('é\n', 'latin1'))).toMatchObject({ code: 2, err: expect.stringContaining('line 1 is not UTF-8') })
+it.each(['txn', 'import', 'check-history -', 'user add ann'])('%s rejects Latin-1 and UTF-16', async (command) => {
+  for (const input of [Buffer.from('é\n', 'latin1'), windows('a\n', 'utf16le')])
+  expect(await ctl(command, input)).toMatchObject({ code: 2, err: expect.stringContaining('is not UTF-8') })
 })
 
 it.each([
@@ -56,8 +57,8 @@ it('txn prompts on a terminal', async () => {
   expect(await ctl('txn', 'put a b', { stdinIsTerminal: true })).toMatchObject({ code: 0, err: expect.stringContaining('Ctrl-D') })
 })
 
-it('check-history reads UTF-16 and a JSON array', async () => {
-  for (const input of [windows(HISTORY, 'utf16le'), JSON.stringify(EVENTS, null, 2)])
+it('check-history reads a BOM and a JSON array', async () => {
+  for (const input of [windows(HISTORY), JSON.stringify(EVENTS, null, 2)])
     expect((await ctl('check-history -', input)).out).toBe('linearizable (1 operations)\n')
 })
 
@@ -107,8 +108,8 @@ it.each([10, 200])('get wraps a table to the terminal width without truncating i
   expect([out.match(/k/g)?.length, out.match(/v/g)?.length]).toEqual([length, 300])
 })
 
-it('a password set from UTF-16 input works at login, even from environment variables that end in CR', async () => {
-  await ctl('user add root', windows('sécret\n', 'utf16le'))
+it('a password set from input with a BOM works at login, even from environment variables that end in CR', async () => {
+  await ctl('user add root', windows('sécret\n'))
   await ctl('user grant-role root root')
   expect((await ctl('auth enable')).code).toBe(0)
   const environment = { BALSA_ENDPOINTS: `${cluster.endpoints.join()}\r`, BALSA_USER: 'root\r', BALSA_PASSWORD: 'sécret\r' }

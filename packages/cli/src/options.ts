@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import type { Login } from '@balsa/client'
 import type { Connect } from '@balsa/host/internal'
 import type { LockLedger } from '@balsa/machine/internal'
+import { parseDuration } from '@balsa/raft/internal'
 import { isFormat, type OutputFormat, OUTPUT_FORMATS } from './output.js'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'
@@ -173,10 +174,8 @@ export function readEndpoints(text: string, source: string): readonly string[] {
   return [...new Set(endpoints)]
 }
 
-const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
-
 /**
- * Parses a duration such as `500ms`, `5s`, `2m`, `1h` or `7d` into ms. A bare number is seconds. Throws UsageError if it is out of range.
+ * Parses a duration such as `500ms`, `5s`, `2m`, `1h30m` or `7d` into whole ms. A bare number is seconds. Throws UsageError if it is out of range.
  */
 export function readDuration(text: string, flag = '--timeout', min = '1ms', max = MAX_WAIT): number {
   const ms = toMs(text)
@@ -184,10 +183,7 @@ export function readDuration(text: string, flag = '--timeout', min = '1ms', max 
   throw new UsageError(`${flag} must be between ${min} and ${max}, such as ${min} or 5s, not ${JSON.stringify(text)}`)
 }
 
-function toMs(text: string): number {
-  const [, number, unit = 's'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? []
-  return Number(number) * MS[unit as keyof typeof MS]
-}
+const toMs = (text: string): number => parseDuration(/^[\d.]+$/.test(text) ? `${text}s` : text) ?? Number.NaN
 
 /** Parses a lease's TTL into whole ms. The upper limit of almost 300 years is the same as etcd's. */
-export const readTtl = (text: string, flag: string): number => Math.ceil(readDuration(text, flag, '1s', '2500000h'))
+export const readTtl = (text: string, flag: string): number => readDuration(text, flag, '1s', '2500000h')

@@ -18,5 +18,5 @@ export function readModeOf({ consistency, stale, maxStale }: ReadFlags): ReadMod
   if (wanted !== 'stale' && stale === true) throw new UsageError(`--stale contradicts --consistency ${wanted}`)
   if (maxStale === undefined) return { consistency: wanted }
   if (wanted !== 'stale') throw new UsageError(`--max-stale requires a stale read, not --consistency ${wanted}`)
-  return { consistency: wanted, maxStaleMs: Math.floor(readDuration(maxStale, '--max-stale')) }
+  return { consistency: wanted, maxStaleMs: readDuration(maxStale, '--max-stale') }
 }

@@ -8,7 +8,7 @@ import {
   pemFault,
   type PemKind,
   pskClientConnect,
-  readTextFileSync,
+  readTextFile,
 } from '@balsa/host/internal'
 import type { DialOptions } from '@balsa/node/internal'
 import { messageOf } from '@balsa/raft/internal'
@@ -54,10 +54,10 @@ export function memberTls({
 
 function readSecret({ file, dotenv, variable, warnOnce }: NonNullable<CommonOptions['secret']>): DialOptions {
   if (dotenv !== undefined) {
-    const connect = connectWith(`--dotenv ${dotenv}`, () => secretInDotenv(readFileSync(dotenv)))
+    const connect = connectWith(`--dotenv ${dotenv}`, () => secretInDotenv(readTextFile(dotenv)))
     return { connect: reportingRefusals(connect, () => warnOnce(`--dotenv ${dotenv}: a member refused the secret. ${DOTENV_HINT}`)) }
   }
-  if (file !== undefined) return { connect: connectWith('--secret-file', () => readTextFileSync(file).trim()) }
+  if (file !== undefined) return { connect: connectWith('--secret-file', () => readTextFile(file).trim()) }
   if (variable) return { connect: connectWith('BALSA_SECRET', () => variable) }
   throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file, or --dotenv .env")
 }

@@ -1,6 +1,7 @@
 import { Client, type EtcdStore, type Login } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom, type TlsOptions } from '@balsa/host'
 import { dialerFor, formatAddress, outsideContext, parseAddress, requireNetwork, requireTls } from '@balsa/host/internal'
+import { DEFAULT_DEADLINE_MS } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { checkOptions, type OptionKinds } from '@balsa/raft/internal'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
@@ -58,7 +59,6 @@ const OPTIONS: OptionKinds<AnyOptions> = {
 const TLS: OptionKinds<TlsOptions> = { ca: 'any', cert: 'any', key: 'any' }
 const LOGIN: OptionKinds<Login> = { user: 'string', password: 'string' }
 
-const DEFAULT_DEADLINE_MS = 10_000
 
 /**
  * Connects to the members' peer ports with the cluster's secret, and resolves when a member has responded. The client fails over, retries

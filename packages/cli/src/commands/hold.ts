@@ -59,7 +59,7 @@ const readWait = (text: string): number => (/^0(?:ms|s|m|h)?$/.test(text) ? 0 : 
 const whoami = (): string => `${hostname()}/${process.pid}`
 
 function holdOptions(flags: HoldFlags, signal: AbortSignal): HoldOptions {
-  const ttlMs = Math.ceil(readDuration(flags.ttl ?? DEFAULT_TTL, '--ttl', MIN_TTL))
+  const ttlMs = readDuration(flags.ttl ?? DEFAULT_TTL, '--ttl', MIN_TTL)
   return { ttlMs, signal, ...(flags.wait === undefined ? {} : { waitMs: readWait(flags.wait) }) }
 }
 

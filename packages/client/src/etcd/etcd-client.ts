@@ -1,4 +1,5 @@
 import { GrpcCode } from '@balsa/proto/grpc-code'
+import { DEFAULT_DEADLINE_MS } from '@balsa/kv/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
 import { offAbort, onAbort } from '@balsa/raft/internal'
 import type { GrpcCall } from '../grpc/grpc-call.js'
@@ -31,7 +32,6 @@ export interface EtcdStreamOptions {
   readonly metadata?: HeaderFields
 }
 
-const DEFAULT_DEADLINE_MS = 10_000
 /** A stream stops reading from the server when this many messages wait for the consumer. */
 const MAX_WAITING_MESSAGES = 4
 

@@ -5,10 +5,15 @@ import { pem } from './tls.test-support.js'
 
 const ca = pem('ca.pem')
 
-it('normalizes indentation, BOMs, CRLF, UTF-16 and concatenated blocks', () => {
-  const saved = [ca.replace(/^/gm, '  '), `\ufeff${ca.replaceAll('\n', '\r\n')}`, Buffer.from(`\ufeff${ca}`, 'utf16le')]
+it('normalizes indentation, BOMs, CRLF and concatenated blocks', () => {
+  const saved = [ca.replace(/^/gm, '  '), `\ufeff${ca.replaceAll('\n', '\r\n')}`, Buffer.from(`\ufeff${ca}`)]
   expect(saved.map(normalizePem)).toEqual([ca, ca, ca])
   expect(normalizePem(ca.trim() + ca)).toBe(ca + ca)
+})
+
+it('accepts comments in Latin-1, and names the encoding of a file in UTF-16', () => {
+  expect(pemFault(normalizePem(Buffer.from(`# Autorité\n${ca}`, 'latin1')), 'CERTIFICATE')).toBeNull()
+  expect(pemFault(normalizePem(Buffer.from(`\ufeff${ca}`, 'utf16le')), 'CERTIFICATE')).toMatch('not UTF-8')
 })
 
 it('reports PEM that OpenSSL would skip, and keys that need a passphrase', () => {

@@ -3,7 +3,6 @@ import { X509Certificate } from 'node:crypto'
 import { BalsaError } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
 import * as withoutPool from '../fs/without-pool.js'
-import { decodeText } from '../fs/text-input.js'
 
 export type ReadFile = (file: string) => Promise<Buffer>
 
@@ -15,19 +14,13 @@ export function normalizePem(given: string | Uint8Array): string {
   return lines.join('\n').replace(/-----\ufeff?-----BEGIN/g, '-----\n-----BEGIN')
 }
 
-/** Decodes a PEM file, falling back to Latin-1: PEM is ASCII, but the comments between blocks may be in any encoding. */
-export function decodePem(bytes: Uint8Array): string {
-  try {
-    return decodeText(bytes, 'PEM')
-  } catch {
-    return Buffer.from(bytes).toString('latin1')
-  }
-}
+/** PEM is ASCII, but the comments between its blocks may be in any encoding. So other bytes are replaced, not refused. */
+export const decodePem = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 /** Returns why normalized PEM is not a usable `kind`, as a phrase to append to the file's name, or null if it is usable. */
 export function pemFault(text: string, kind: PemKind): string | null {
   const blocks = text.split(/(?=-----BEGIN )/).filter((block) => new RegExp(`^-----BEGIN [A-Z0-9 ]*${kind}-----`).test(block))
-  if (blocks.length === 0) return `holds no ${kind.toLowerCase()} in PEM`
+  if (blocks.length === 0) return `holds no ${kind.toLowerCase()} in PEM${text.includes('\ufffd') ? ', and is not UTF-8 text' : ''}`
   if (/[^\n]-----BEGIN /.test(text.replace(/^#.*$/gm, ''))) return 'has text in front of a -----BEGIN line'
   if (kind === 'PRIVATE KEY')
     return /BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text)

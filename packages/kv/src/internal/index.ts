@@ -27,5 +27,5 @@ export { adapterLinkOf, type CloseTask, type StoreTiming } from '../store/adapte
 export { CachingBackend } from '../store/caching-backend.js'
 export { DirectChannel, type EmbeddedReplica, EmbeddedStore } from '../store/embedded-store.js'
 export { LocalBackend, type LocalChannel, type LocalMember } from '../store/local-backend.js'
-export { SessionStore, type SessionStoreOptions } from '../store/session-store.js'
+export { DEFAULT_DEADLINE_MS, SessionStore, type SessionStoreOptions } from '../store/session-store.js'
 export { needsQuorum, StallWarning } from '../store/stall-warning.js'

@@ -1,6 +1,6 @@
 import { NodeClock, NodeRandom } from '@balsa/host'
 import type { MemberDetail } from '@balsa/kv'
-import {
+import { DEFAULT_DEADLINE_MS,
   CachingBackend,
   LocalBackend,
   type LocalMember,
@@ -32,7 +32,6 @@ interface ClusterHandle extends Pick<MemberHandle, 'stopped' | 'manage'> {
   readonly backend: StoreBackend
 }
 
-const DEFAULT_DEADLINE_MS = 10_000
 
 function backendOf(
   member: MemberHandle,

@@ -1,5 +1,5 @@
+import { parseDuration } from '@balsa/raft/internal'
 import { JWT_ALGORITHMS, type JwtSetting } from '../auth/jwt-tokens.js'
-import { parseDuration } from './duration.js'
 import { configError, quoted, type Settings } from './settings.js'
 
 /** etcd's default lifetime for a JWT. etcd also uses it for --auth-token-ttl=0. */

@@ -2,8 +2,8 @@
 import { isIP } from 'node:net'
 import { DEFAULT_CLUSTER_TOKEN, formatAddress, parseAddress, preferredAddresses } from '@balsa/host/internal'
 import type { Member, MemberId } from '@balsa/raft'
+import { parseDuration } from '@balsa/raft/internal'
 import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
-import { parseDuration } from './duration.js'
 import { configError, quoted, type Settings } from './settings.js'
 import { formatUrl, isSameAddress, isWildcard, parseUrl, readUrls, type Url } from './urls.js'
 

@@ -34,7 +34,6 @@ peer-transport-security:
 it.each([
   ['plain', FILE],
   ['with a byte order mark and CRLF', `\ufeff${FILE.replaceAll('\n', '\r\n')}`],
-  ['as UTF-16', Buffer.from(`\ufeff${FILE}`, 'utf16le')],
 ])('reads a config file (%s)', (_how, content) => {
   expect(parse(content)).toMatchObject({
     name: '007',
@@ -78,7 +77,8 @@ it.each([
   ['\ncors: *all', /line 2: the alias has no anchor/],
   ['\nlisten-peer-urls: http://a', /line 2: --listen-peer-urls: .*no port/],
   ['\nforce-new-cluster: yes', /line 2: --force-new-cluster is not supported/],
-  [Buffer.from('\nname: café', 'latin1'), /line 2 is not UTF-8/],
+  [Buffer.from('\nname: café', 'latin1'), /is not UTF-8/],
+  [Buffer.from('\ufeffname: a', 'utf16le'), /is not UTF-8/],
 ])('reports the line and the cause for %j', (content, message) => {
   expect(() => parse(content)).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringMatching(message) }))
 })

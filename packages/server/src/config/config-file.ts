@@ -1,5 +1,5 @@
 /** etcd's configuration file: YAML or JSON whose keys are flag names, with the TLS flags in two sections. */
-import { readTextFileSync } from '@balsa/host/internal'
+import { readTextFile } from '@balsa/host/internal'
 import { messageOf, nearest } from '@balsa/raft/internal'
 import type * as Yaml from 'yaml'
 import { requireLibrary } from '../base/require-library.js'
@@ -41,7 +41,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
 export function readConfigFile(file: string, warnings: string[]): readonly Setting[] {
   let text: string
   try {
-    text = readTextFileSync(file)
+    text = readTextFile(file)
   } catch (error) {
     throw configError(`--config-file ${file}: ${messageOf(error)}`)
   }

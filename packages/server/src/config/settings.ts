@@ -1,6 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
-import { parseDuration } from './duration.js'
+import { invariant, parseDuration } from '@balsa/raft/internal'
 import { type FlagName, FLAGS } from './flags.js'
 
 /** One flag as the operator gave it. */

@@ -110,7 +110,7 @@ async function open(setting: TlsSetting | null, usage: Usage, { clock, logger, t
 /** Reads a secret file and trims white space, because editors differ in whether they end a file with a newline. */
 async function readSecret(flag: string, file: string, logger: Logger): Promise<string> {
   try {
-    const secret = (await readTextFile(file)).trim()
+    const secret = readTextFile(file).trim()
     requireSecret(secret)
     await warnIfPublic(file, logger)
     return secret

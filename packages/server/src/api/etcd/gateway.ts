@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
 import { LARGE_REQUEST_BYTES } from '@balsa/machine/internal'
-import { fromJsonText, type MessageType, toJson, toJsonPieces } from '@balsa/proto/internal'
+import type { MessageType } from '@balsa/proto/internal'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { RequestMemory, UNCOUNTED_BYTES } from '@balsa/service/internal'
 import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
@@ -14,6 +14,7 @@ import { addressOf, hasSecret } from '../../base/remote.js'
 import { type BidiEndpoint, EncodedAnswer, type Endpoint, type ServerStreamEndpoint, type Sink, type UnaryEndpoint } from './endpoint.js'
 import { etcdError, isPlainEtcdError, statusOfError } from './errors.js'
 import { JsonSplitter } from './json-stream.js'
+import { fromJsonText, toJson, toJsonPieces } from './proto-json.js'
 
 /** The limit for a request body: gRPC's 2 MiB, plus room for base64. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024

@@ -1,9 +1,9 @@
 import type { TxnOutcome } from '@balsa/machine/internal'
 import { decodeTxnResponse, encodeTxnResponse, TxnResponseType } from '@balsa/proto/etcdserverpb'
-import { toJsonPieces, toJsonText } from '@balsa/proto/internal'
 import { expect, it } from 'vitest'
 import { encodeReadTxn, weightIn } from './long-txn.js'
 import { txnResponse } from './txn.js'
+import { toJsonPieces, toJsonText } from './proto-json.js'
 
 const range = (pairs: number, valueBytes?: number): TxnOutcome['responses'][number] => ({
   type: 'range',

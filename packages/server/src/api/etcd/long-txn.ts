@@ -6,10 +6,10 @@ import {
   type RangeResponse,
   type ResponseHeaderInit,
 } from '@balsa/proto/etcdserverpb'
-import { MessageParts } from '@balsa/proto/internal'
 import { ByteWriter, invariant } from '@balsa/raft/internal'
 import { EncodedAnswer } from './endpoint.js'
 import { encodePairs } from './range.js'
+import { MessageParts } from './proto-json.js'
 
 /** The most encoding work per time slice, as the sum of `weightOf` over the pairs. This much takes a millisecond or two. */
 const PART_WEIGHT = 1024

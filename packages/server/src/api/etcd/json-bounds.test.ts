@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { etcdserverpb } from './index.js'
-import { fromJsonText } from './json.js'
+import { etcdserverpb } from '@balsa/proto'
+import { fromJsonText } from './proto-json.js'
 import { checkJsonBounds, MAX_JSON_VALUES } from './json-bounds.js'
 
 const malformed = (message: RegExp): object => expect.objectContaining({ code: 'MALFORMED', message: expect.stringMatching(message) })

@@ -5,17 +5,17 @@
  * The input may also have lowerCamelCase names, 64-bit integers as numbers (read exactly), enums by number, null for an absent field, and
  * base64 that is unpadded, URL-safe or broken into lines. Unknown fields are ignored.
  */
+import { type FieldType, MAX_DEPTH, type MessageType } from '@balsa/proto/internal'
 import { BalsaError } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
-import { fromBase64, toBase64 } from './base64.js'
 import { checkJsonBounds } from './json-bounds.js'
-import type { FieldType, MessageType } from './runtime/message-type.js'
-import { MAX_DEPTH } from './runtime/reader.js'
 
 export type JsonValue = null | boolean | number | string | readonly JsonValue[] | { readonly [name: string]: JsonValue }
 
 type Values = Readonly<Record<string, unknown>>
 type OneofValue = { readonly case: string; readonly value: unknown } | null
+
+const toBase64 = ({ buffer, byteOffset, length }: Uint8Array): string => Buffer.from(buffer, byteOffset, length).toString('base64')
 
 export const toJsonText = <Message extends object>(type: MessageType<Message>, message: Message): string =>
   JSON.stringify(toJson(type, message))
@@ -255,5 +255,6 @@ function readBase64(json: unknown, path: string): Uint8Array {
   const padded = text.length > digits
   // A final group of one digit is invalid, and padding must complete its group.
   if (digits % 4 === 1 || (padded && text.length % 4 !== 0)) malformed(path, 'not base64')
-  return fromBase64(text)
+  // Copy the bytes out of Buffer's shared pool, which a stored value would otherwise keep alive.
+  return new Uint8Array(Buffer.from(text, 'base64'))
 }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { allTypes, anyMessage, foreignRoot } from './foreign.test-support.js'
-import { balsav1, etcdserverpb, mvccpb, v3electionpb } from './index.js'
-import { fromJson, fromJsonText, toJson, toJsonPieces, toJsonText } from './json.js'
+import { allTypes, anyMessage, foreignRoot } from '../../../../proto/src/foreign.test-support.js'
+import { balsav1, etcdserverpb, mvccpb, v3electionpb } from '@balsa/proto'
+import { fromJson, fromJsonText, toJson, toJsonPieces, toJsonText } from './proto-json.js'
 
 const { PutRequestType, RangeRequestType, RangeResponseType, TxnRequestType, LeaseGrantRequestType } = etcdserverpb
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

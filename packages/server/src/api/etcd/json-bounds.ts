@@ -2,8 +2,8 @@
  * Limits the input of JSON.parse. An unauthenticated client can send several MB, and a text of only brackets would block the event loop for
  * a second or more.
  */
+import { MAX_DEPTH } from '@balsa/proto/internal'
 import { BalsaError } from '@balsa/raft'
-import { MAX_DEPTH } from './runtime/reader.js'
 
 /** The maximum JSON nesting depth. Each message level takes up to two JSON levels: an object inside an array. */
 const MAX_JSON_DEPTH = 2 * MAX_DEPTH
