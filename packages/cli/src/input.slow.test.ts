@@ -38,7 +38,7 @@ describe.each([
 
 it.each(['txn', 'import', 'check-history -', 'user add ann'])('%s rejects Latin-1 and UTF-16', async (command) => {
   for (const input of [Buffer.from('é\n', 'latin1'), windows('a\n', 'utf16le')])
-  expect(await ctl(command, input)).toMatchObject({ code: 2, err: expect.stringContaining('is not UTF-8') })
+    expect(await ctl(command, input)).toMatchObject({ code: 2, err: expect.stringContaining('is not UTF-8') })
 })
 
 it.each([

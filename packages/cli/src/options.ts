@@ -175,7 +175,7 @@ export function readEndpoints(text: string, source: string): readonly string[] {
 }
 
 /**
- * Parses a duration such as `500ms`, `5s`, `2m`, `1h30m` or `7d` into whole ms. A bare number is seconds. Throws UsageError if it is out of range.
+ * Parses a duration such as `500ms`, `1h30m` or `7d` into whole ms. A bare number is seconds. Throws UsageError if it is out of range.
  */
 export function readDuration(text: string, flag = '--timeout', min = '1ms', max = MAX_WAIT): number {
   const ms = toMs(text)

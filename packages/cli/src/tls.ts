@@ -1,15 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
 import type { TlsOptions } from '@balsa/host'
-import {
-  type Connect,
-  normalizePem,
-  observeRejection,
-  pemFault,
-  type PemKind,
-  pskClientConnect,
-  readTextFile,
-} from '@balsa/host/internal'
+import { type Connect, normalizePem, observeRejection, pemFault, type PemKind, pskClientConnect, readTextFile } from '@balsa/host/internal'
 import type { DialOptions } from '@balsa/node/internal'
 import { messageOf } from '@balsa/raft/internal'
 import { DOTENV_HINT, secretInDotenv } from './dotenv.js'

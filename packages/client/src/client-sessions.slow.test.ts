@@ -131,7 +131,6 @@ describe('sessions', () => {
 
   it('holds back new writes if one unanswered write makes the session keep too many results', async () => {
     const cluster = new ScriptedCluster()
-    cluster.raiseVersion(4)
     const client = cluster.client({ attemptTimeoutMs: 50_000, maxInFlight: 100 })
     await cluster.settle(client.put('k', 'v'))
     let stuck = 0
@@ -211,9 +210,8 @@ describe('a full disk', () => {
   const refuse = new BalsaError('NO_SPACE', 'the disk is full')
 
   /** Creates a cluster whose leader refuses puts and transactions with NO_SPACE for `fullMs`, and serves all other requests. */
-  async function filled(version: number, fullMs: number) {
+  async function filled(fullMs: number) {
     const cluster = new ScriptedCluster()
-    cluster.raiseVersion(version)
     const client = cluster.client()
     await cluster.settle(client.put('old', 'v'))
     const lease = await cluster.settle(client.grantLease(60_000))
@@ -222,8 +220,8 @@ describe('a full disk', () => {
     return { cluster, client, lease }
   }
 
-  it.each([3, 4])('does not keep deletes and revocations waiting behind puts refused with NO_SPACE (version %i)', async (version) => {
-    const { cluster, client, lease } = await filled(version, Infinity)
+  it('does not keep deletes and revocations waiting behind puts refused with NO_SPACE', async () => {
+    const { cluster, client, lease } = await filled(Infinity)
     const puts = () => Array.from({ length: 50 }, () => client.put('new', 'v').catch((error: BalsaError) => error.code))
     const first = puts()
     await cluster.settle(client.get('old'))
@@ -233,8 +231,8 @@ describe('a full disk', () => {
     expect([cluster.value('old'), cluster.value('new')]).toEqual([null, null])
   })
 
-  it.each([6, 7])('does not keep them waiting behind updates either (version %i)', async (version) => {
-    const { cluster, client, lease } = await filled(version, Infinity)
+  it('does not keep them waiting behind updates either', async () => {
+    const { cluster, client, lease } = await filled(Infinity)
     const pair = () => [client.update('old', () => 'a'), client.put('old', 'b')]
     const codes = [...pair(), ...pair(), ...pair()].map((call) => call.catch((error: BalsaError) => error.code))
     await cluster.settle(Promise.all([client.delete('old'), client.revokeLease(lease.id)]))
@@ -242,7 +240,7 @@ describe('a full disk', () => {
   })
 
   it.each(['put', 'update'])('fails a refused %s for a read that waits for it, at once if the disk has stayed full', async (kind) => {
-    const { cluster, client } = await filled(7, Infinity)
+    const { cluster, client } = await filled(Infinity)
     const list = async () => {
       const startMs = cluster.clock.now()
       const write = (key: string) => (kind === 'put' ? client.put(key, '') : client.update(key, () => ''))
@@ -257,7 +255,7 @@ describe('a full disk', () => {
   })
 
   it('keeps retrying the puts that a read does not wait for', async () => {
-    const { cluster, client } = await filled(7, 6000)
+    const { cluster, client } = await filled(6000)
     const codes = ['a', 'b', 'c'].map((key) =>
       client.put(key, 'v').then(
         () => 'ok',
@@ -268,7 +266,7 @@ describe('a full disk', () => {
   })
 
   it('fails no put for a read during a leadership transfer, also if the disk was full earlier', async () => {
-    const { cluster, client } = await filled(7, 4000)
+    const { cluster, client } = await filled(4000)
     await cluster.settle(client.put('new', '1'))
     await cluster.clock.advanceAsync(5000)
     const untilMs = cluster.clock.now() + 1000
@@ -278,7 +276,7 @@ describe('a full disk', () => {
   })
 
   it.each(['get', 'delete'] as const)('fails no put for a %s during a transfer, if its last put failed long ago', async (kind) => {
-    const { cluster, client } = await filled(7, Infinity)
+    const { cluster, client } = await filled(Infinity)
     await expect(cluster.settle(Promise.all([client.put('new', '1'), client.get('new')]))).rejects.toMatchObject({ code: 'NO_SPACE' })
     await cluster.clock.advanceAsync(15_000)
     const untilMs = cluster.clock.now() + 1000
@@ -292,7 +290,7 @@ describe('a full disk', () => {
     { returned: undefined, updates: 3, expected: 'ok' },
     { returned: 'w', updates: 3, expected: 'NO_SPACE' },
   ])('fails a put for a read behind updates of another key only if they write: %o', async ({ returned, updates, expected }) => {
-    const { cluster, client } = await filled(7, 6000)
+    const { cluster, client } = await filled(6000)
     const put = client.put('new', 'v').then(
       () => 'ok',
       (error: BalsaError) => error.code,
@@ -304,19 +302,19 @@ describe('a full disk', () => {
   })
 
   it('keeps retrying an update if only puts wait for it', async () => {
-    const { cluster, client } = await filled(7, 6000)
+    const { cluster, client } = await filled(6000)
     await cluster.settle(Promise.all([client.update('new', () => '1'), client.put('new', '2')]))
     expect(cluster.value('new')).toBe('2')
   })
 
   it('fails no put if NO_SPACE lasts only as long as a leadership transfer', async () => {
-    const { cluster, client } = await filled(4, 1000)
+    const { cluster, client } = await filled(1000)
     await cluster.settle(Promise.all([client.put('new', 'v'), client.delete('old')]))
     expect([cluster.value('old'), cluster.value('new')]).toEqual([null, 'v'])
   })
 
   it('keeps retrying puts on a full disk if no delete is queued behind them', async () => {
-    const { cluster, client } = await filled(4, 6000)
+    const { cluster, client } = await filled(6000)
     await cluster.settle(Promise.all([client.put('new', '1'), client.put('new', '2')]))
     expect(cluster.value('new')).toBe('2')
   })

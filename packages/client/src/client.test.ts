@@ -194,14 +194,15 @@ describe('finding the leader', () => {
     await cluster.settle(client.put('first', 'v'))
     let writes = 0
     cluster.script(({ type }) =>
-      type === 'status' ? 'serve' : ++writes === 1 ? 'ignore' : { executeAfterMs: writes <= 40 ? 100 * writes : 0 },
+      type === 'status' ? 'serve' : ++writes === 40 ? 'ignore' : { executeAfterMs: writes <= 40 ? 100 * writes : 0 },
     )
-    const [lost, ...others] = Array.from({ length: 40 }, (_, at) => client.put(`k${at}`, 'v'))
+    const others = Array.from({ length: 39 }, (_, at) => client.put(`k${at}`, 'v'))
+    const lost = client.put('lost', 'v')
     await cluster.settle(Promise.all(others))
     expect(writes).toBe(40)
     cluster.script(() => ({ answerAfterMs: 100 }))
     for (let at = 0; at < 30; at++) await cluster.settle(client.get('first'))
-    expect(cluster.value('k0')).toBe('v')
+    expect(cluster.value('lost')).toBe('v')
     await lost
   })
 

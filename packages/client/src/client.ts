@@ -5,13 +5,13 @@ import { type Dialer, guardedBy } from '@balsa/raft/internal'
 import { Admin, changes } from './admin.js'
 import { clientMetrics, STATUS_DEADLINE_MS } from './client-metrics.js'
 import { ClusterBackend, type ClusterBackendOptions } from './cluster-backend.js'
-import { type Login, LoginMemory, type Prove } from './login.js'
+import { type Login, LoginMemory } from './login.js'
 
 export interface ClientOptions extends SessionStoreOptions {
   /** Client addresses of one or more members, for example `127.0.0.1:2379`. The client discovers the other members. */
   readonly endpoints: readonly string[]
   /** Credentials for a cluster with authentication. Default: none. */
-  readonly login?: Login | Prove | null
+  readonly login?: Login | null
   /** Whether the endpoints are peer ports, at which `dialer` authenticates with the cluster's secret. Default false. */
   readonly atPeerPorts?: boolean
   readonly dialer: Dialer

@@ -18,7 +18,8 @@ describe('conformance of the native client', () => {
       requests += 1
       return requests % 3 === 0 ? (requests % 2 === 0 ? 'executeMutely' : 'ignore') : 'serve'
     })
-    const client = cluster.client()
+    // A member that responds to other requests is given several timeouts. They must fit into the time for which `close` waits.
+    const client = cluster.client({ attemptTimeoutMs: 100 })
     await cluster.settle(run(client))
     await cluster.settle(client.close())
   })

@@ -15,7 +15,7 @@ function frame(...body: number[]): Uint8Array {
 const alive = (id: number): Uint8Array => encodeResponse({ type: 'result', id, result: { type: 'sessionAlive' } })
 const welcome = encodeResponse({
   type: 'welcome',
-  welcome: { protocol: 1, clusterId: 77, memberId: 1, leaderAddress: '', maxFrameBytes: 1000, maxInFlight: 10, challenge: '' },
+  welcome: { protocol: 1, clusterId: 77, memberId: 1, leaderAddress: '', maxFrameBytes: 1000, maxInFlight: 10 },
 })
 const error0 = encodeResponse({
   type: 'error',

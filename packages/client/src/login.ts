@@ -8,22 +8,19 @@ export interface Login {
   readonly password: string
 }
 
-/** Returns the credentials for the member at `endpoint`, given the challenge from that connection's handshake. */
-export type Prove = (endpoint: string, challenge: string) => Credentials | null
-
 /** The credentials shared by a client's connections. Password checks are slow, so later logins use the token from the first login. */
 export class LoginMemory {
-  readonly #login: Login | Prove | null
+  readonly #login: Login | null
   #token = ''
   #refused = false
 
-  constructor(login: Login | Prove | null = null) {
+  constructor(login: Login | null = null) {
     this.#login = login
   }
 
   /** Returns the token if there is one, otherwise the password. Returns null if the client does not log in. */
-  credentials(endpoint = '', challenge = ''): Credentials | null {
-    if (this.#login === null || typeof this.#login === 'function') return this.#login?.(endpoint, challenge) ?? null
+  credentials(): Credentials | null {
+    if (this.#login === null) return null
     const { user, password } = this.#login
     return { user, password: this.#token === '' ? password : '', token: this.#token }
   }

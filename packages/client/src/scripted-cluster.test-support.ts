@@ -12,6 +12,7 @@ import {
   type KvAnswer,
   KvStateMachine,
   MAX_CLIENT_FRAME_BYTES,
+  MAX_CLUSTER_VERSION,
   type ServerResponse,
   Turns,
   type Welcome,
@@ -176,8 +177,9 @@ export class ScriptedMember {
       leaderAddress: this.hint(),
       maxFrameBytes: MAX_CLIENT_FRAME_BYTES,
       maxInFlight: 10_000,
-      challenge: 'prove it',
-      ...(this.epochId === null ? {} : { cluster: { version: 2, maxVersion: 2, epoch: { number: 1, id: this.epochId } } }),
+      ...(this.epochId === null
+        ? {}
+        : { cluster: { version: MAX_CLUSTER_VERSION, maxVersion: MAX_CLUSTER_VERSION, epoch: { number: 1, id: this.epochId } } }),
       ...this.welcome,
     }
     this.reply(connection, { type: 'welcome', welcome })
@@ -267,6 +269,7 @@ export class ScriptedCluster {
       this.members.set(endpoint, member)
       this.streams.listen(endpoint, (connection) => member.accept(connection))
     }
+    this.#beginEpoch()
   }
 
   member(endpoint: string): ScriptedMember {
@@ -280,16 +283,16 @@ export class ScriptedCluster {
     for (const member of this.members.values()) member.script = script
   }
 
-  /** Raises the cluster version. Call this before a client connects. */
-  raiseVersion(version: number): void {
-    this.execute(encodeCommand({ type: 'epoch', clusterVersion: version, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
-    for (const member of this.members.values()) member.welcome = { cluster: { version, maxVersion: version, epoch: { number: 1, id: 1 } } }
+  /** Applies a leader's first command. */
+  #beginEpoch(): void {
+    this.execute(encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
   }
 
   /** Simulates a re-created cluster: all members restart with empty state and the same cluster id. */
   recreate(epochId: number | null): void {
     this.machine = new KvStateMachine()
     this.#index = 0
+    this.#beginEpoch()
     for (const member of this.members.values()) {
       member.epochId = epochId
       member.breakConnections()

@@ -59,7 +59,6 @@ const OPTIONS: OptionKinds<AnyOptions> = {
 const TLS: OptionKinds<TlsOptions> = { ca: 'any', cert: 'any', key: 'any' }
 const LOGIN: OptionKinds<Login> = { user: 'string', password: 'string' }
 
-
 /**
  * Connects to the members' peer ports with the cluster's secret, and resolves when a member has responded. The client fails over, retries
  * and follows membership changes by itself. Each write is applied exactly once.

@@ -368,13 +368,13 @@ describe('operating a replica', () => {
     await expect(replica.propose(COMMAND, { deadlineMs: 1, timeoutMs: 2 })).rejects.toMatchObject({ code: 'INVALID' })
   })
 
-  it('warns once of an unknown option or event, and of no other', async () => {
+  it('refuses an unknown option or event, and names the one that was meant', async () => {
     const replica = await open('a')
-    for (let round = 0; round < 2; round++) {
-      expect(await replica.read(null, { consistency: 'stale', maxAgeMs: 100 } as object)).toBe(0)
-      await replica.read(null, { consistency: 'stale', maxStaleMs: Infinity, deadlineMs: 1000 })
-      for (const type of ['leader', 'role']) replica.on(type as 'role', () => undefined)
-    }
-    expect(warnings).toEqual([expect.stringMatching(/maxAgeMs is unknown.*maxStaleMs/), expect.stringMatching(/leader is unknown.*role/)])
+    await expect(replica.read(null, { consistency: 'stale', maxAgeMs: 100 } as object)).rejects.toThrow('unknown option maxAgeMs')
+    expect(await replica.read(null, { consistency: 'stale', maxStaleMs: Infinity, deadlineMs: 1000 })).toBe(0)
+    expect(() => replica.on('roles' as 'role', () => undefined)).toThrow('unknown event roles: did you mean role?')
+    expect(() => replica.events({ capcity: 1 } as object)).toThrow('did you mean capacity?')
+    await expect(replica.close({ timeout: 1 } as object)).rejects.toThrow('did you mean timeoutMs?')
+    expect(replica.status().state).toBe('running')
   })
 })

@@ -37,7 +37,8 @@ function begin(config: ServerConfig, pages: readonly unknown[]) {
   return startingPoint(config, {
     fileSystem,
     logger: { info: () => undefined, warn: () => undefined },
-    get: () => Promise.resolve({ code: 200, body: JSON.stringify(pages[Math.min(asked++, pages.length - 1)]) }),
+    get: () =>
+      Promise.resolve({ code: 200, body: JSON.stringify({ memberId: '1', ...(pages[Math.min(asked++, pages.length - 1)] as object) }) }),
     clock: fastClock(),
   })
 }
@@ -49,7 +50,7 @@ describe('startingPoint', () => {
 
   function joinThrough(failureAt: (nowMs: number) => string | null) {
     const clock = fastClock()
-    const body = JSON.stringify({ clusterId: 'b', members: [row('9', 'n2', 'b:2380', 'learner')] })
+    const body = JSON.stringify({ clusterId: 'b', memberId: '1', members: [row('9', 'n2', 'b:2380', 'learner')] })
     const get = async () => {
       const code = failureAt(clock.now())
       return code === null ? { code: 200, body } : Promise.reject(new Error('failed', { cause: { code } }))

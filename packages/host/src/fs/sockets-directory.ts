@@ -17,7 +17,7 @@ import { IDENTITY_NAME, invariant } from '@balsa/raft/internal'
 import { atExit } from '../runtime/at-exit.js'
 import { resolveDirectory, SOCKETS_FOLDER } from './directory-access.js'
 import { ignoreInGit } from './git-ignore.js'
-import { hasRunSince, listClaims, namespaceTagOf, nullWithoutSockets, pidOf, removeClaim, shortAlias, tryConnect } from './lock-claim.js'
+import { hasRunSince, listClaims, nullWithoutSockets, pidOf, removeClaim, shortAlias, tryConnect } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
 import { localPid, ownNamespaceTag } from './pid-namespace.js'
 import { replaceFormerFolder, requireOwner } from './sockets-owner.js'
@@ -113,14 +113,9 @@ export class SocketsDirectory {
     return IS_WINDOWS ? readdirSync(this.dataDir).some(isSystemLockFile) : listClaims(this.dataDir).some((claim) => pidOf(claim) === pid)
   }
 
-  /** Returns the entry's process ID, or null if that belongs to another namespace. Release 0.8.0 tags only its lock file. */
+  /** Returns the entry's process ID, or null if that belongs to another namespace. */
   localPidOf({ name, pid }: SocketEntry): number | null {
-    const lockFile = () => (this.isIntact ? listClaims(this.dataDir).find((claim) => pidOf(claim) === pid) : undefined)
-    try {
-      return localPid(pid, NAMESPACE_TAG.exec(name)?.[1] ?? namespaceTagOf(lockFile() ?? ''))
-    } catch {
-      return pid
-    }
+    return localPid(pid, NAMESPACE_TAG.exec(name)?.[1])
   }
 
   connect(entry: SocketEntry): Socket {

@@ -5,11 +5,10 @@
  *   undecided  200 { clusterId, members: [], undecided: true }
  *   starting   503 { starting: true, hasData }
  *
- * IDs are hexadecimal. Only stores serve `/status`. `/status` and release 0.2.0 omit `kind`, `established` and `met`. Releases up to
- * 0.3.0 omit `yields`, and the fields of a 503. Releases up to 0.4.0 omit `memberId` on the peer port.
+ * IDs are hexadecimal. Only stores serve `/status`. `/status` omits `kind`, `established`, `yields` and `met`.
  *
  * Once its transport runs, a running or starting member adds the numbers `tokenId` and `processId` on the peer port. `tokenId` is omitted
- * by a member that states no cluster token and by releases up to 0.5.0, and `processId` by releases up to 0.6.0.
+ * by a member that states no cluster token.
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId } from '@balsa/raft'
@@ -35,7 +34,7 @@ export const viewJson = (view: ClusterView | null, former?: ReadonlySet<string>)
         ...view,
         former: former?.size ? [...former] : undefined,
         clusterId: formatId(view.clusterId),
-        memberId: view.memberId && formatId(view.memberId),
+        memberId: formatId(view.memberId),
         members: view.members.map((member) => ({ ...member, id: formatId(member.id) })),
       }
 
@@ -70,8 +69,13 @@ function readState(body: string): PeerState {
     const listed = (members as readonly Fields[]).map(readMember)
     const view = { clusterId, kind: readString(kind), established: established !== false, members: listed }
     if (Array.isArray(former)) Object.assign(view, { former: former.map(readString) })
-    const responder = memberId === undefined ? {} : { memberId: asMemberId(readId(memberId)) }
-    return { type: 'running', ...view, ...responder, ...readResponderIds(rest), ...(yields === true ? { yields } : {}) }
+    return {
+      type: 'running',
+      ...view,
+      memberId: asMemberId(readId(memberId)),
+      ...readResponderIds(rest),
+      ...(yields === true ? { yields } : {}),
+    }
   } catch {
     return { type: 'unreachable', reason: 'the response is not from a Balsa member' }
   }

@@ -339,7 +339,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       const closing = store.close()
       await refuses(store.put('c', '3'), 'STOPPED', 'while it closes')
       equal(
-        (await Promise.allSettled(inFlight)).map(({ status }) => status),
+        (await Promise.allSettled(inFlight)).map((one) => (one.status === 'rejected' ? String(one.reason) : one.status)),
         inFlight.map(() => 'fulfilled'),
         'under way',
       )

@@ -14,6 +14,8 @@ import { storeConformance } from '../conformance/key-value-store.js'
 import { type EmbeddedReplica, EmbeddedStore } from './embedded-store.js'
 import type { KvAnswer, KvQuery } from '../../../machine/src/model/kv-queries.js'
 import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
+import { MAX_CLUSTER_VERSION } from '../../../machine/src/model/cluster-version.js'
+import { encodeCommand } from '../../../machine/src/model/command.js'
 import { MAX_COMMAND_BYTES } from '../../../machine/src/model/limits.js'
 import type { CommandResult } from '../../../machine/src/model/result.js'
 
@@ -51,9 +53,16 @@ class OneMember {
         limits: { maxCommandBytes: MAX_COMMAND_BYTES },
       }),
     )
+    await this.clock.settled(replica.waitFor('is-leader'))
+    await this.clock.settled(
+      replica.propose(
+        encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }),
+      ),
+    )
     const { watches } = this.machine
     const embedded: EmbeddedReplica = {
       watches,
+      clusterVersion: () => this.machine.clusterVersion,
       propose: (command, call) => replica.propose(command, call),
       readWithAge: (query, call) => replica.readWithAge(query, call),
     }
@@ -80,8 +89,8 @@ describe('the embedded store over a real replica', () => {
       await cluster.clock.settled(store.close())
       const again = await cluster.open()
       expect((await cluster.clock.settled(again.get('log')))?.text()).toBe(expected)
-      // Closing the store applied one more command, closeSession.
-      expect(cluster.machine.appliedIndex).toBe(appliedIndex + 1)
+      // Closing the store applied closeSession, and opening it the leader's epoch.
+      expect(cluster.machine.appliedIndex).toBe(appliedIndex + 3)
       expect(cluster.machine.stateHash).not.toBe(stateHash)
       expect(cluster.machine.query({ type: 'stats' })).toMatchObject({ keys: (start + 1) * 60 + 2, sessions: 0, revision })
       await cluster.clock.settled(again.close())

@@ -3,6 +3,8 @@ import { describe, expect, it, vi } from 'vitest'
 import { type EmbeddedReplica, EmbeddedStore, type EmbeddedStoreOptions } from './embedded-store.js'
 import type { KvAnswer, KvQuery } from '../../../machine/src/model/kv-queries.js'
 import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
+import { MAX_CLUSTER_VERSION } from '../../../machine/src/model/cluster-version.js'
+import { encodeCommand } from '../../../machine/src/model/command.js'
 import type { ReadMode } from '../../../machine/src/protocol/read-mode.js'
 import type { CommandResult } from '../../../machine/src/model/result.js'
 
@@ -21,6 +23,12 @@ class ScriptedReplica implements EmbeddedReplica {
   proposals = 0
   readIndexes = 0
   timeMs = 0
+
+  constructor() {
+    this.#apply(encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
+  }
+
+  readonly clusterVersion = (): number => this.machine.clusterVersion
 
   async propose(command: Uint8Array): Promise<{ readonly result: CommandResult }> {
     this.proposals += 1

@@ -197,7 +197,6 @@ const response: fc.Arbitrary<ServerResponse> = fc.oneof(
       leaderAddress: fc.string(),
       maxFrameBytes: fc.integer({ min: 1, max: 1_000_000 }),
       maxInFlight: fc.integer({ min: 1, max: 1_000_000 }),
-      challenge: fc.string(),
     }),
   }),
   fc.record({ type: fc.constant('error' as const), id: fc.nat(100), error }),

@@ -1,6 +1,7 @@
 import { NodeClock, NodeRandom } from '@balsa/host'
 import type { MemberDetail } from '@balsa/kv'
-import { DEFAULT_DEADLINE_MS,
+import {
+  DEFAULT_DEADLINE_MS,
   CachingBackend,
   LocalBackend,
   type LocalMember,
@@ -17,7 +18,7 @@ import { backupRequest, membershipCalls } from './membership-calls.js'
 import type { OpenStoreOptions } from './store-options.js'
 
 /** The member behind a store, on this thread or another. */
-export interface MemberHandle extends Required<LocalMember> {
+export interface MemberHandle extends Required<Omit<LocalMember, 'checksOrder'>> {
   /** Default: the member's only opening. */
   readonly incarnation?: Incarnation
   /** Set for a single node on disk. */
@@ -31,7 +32,6 @@ export interface MemberHandle extends Required<LocalMember> {
 interface ClusterHandle extends Pick<MemberHandle, 'stopped' | 'manage'> {
   readonly backend: StoreBackend
 }
-
 
 function backendOf(
   member: MemberHandle,

@@ -1,6 +1,15 @@
-/** The calls of `Replica.open`'s replica that accept more than the portable replica's do, or that warn of a mistake. */
-import type { CallOptions, MemberId, Replica, ReplicaEventType } from '@balsa/raft'
-import { nearest } from '@balsa/raft/internal'
+/** The calls of `Replica.open`'s replica that accept more than the portable replica's do, or that check more. */
+import {
+  BalsaError,
+  type CallOptions,
+  type CloseOptions,
+  type EventStreamOptions,
+  type MemberId,
+  type ReadOptions,
+  type Replica,
+  type ReplicaEventType,
+} from '@balsa/raft'
+import { checkOptions, nearest, type OptionKinds, optionsRefusal } from '@balsa/raft/internal'
 import type { ManagementOptions } from '../embedded/management-types.js'
 import { aliased, withTimeout } from './aliases.js'
 import type { NodeReplica } from './node-replica-type.js'
@@ -19,7 +28,15 @@ export const EVENTS: Record<ReplicaEventType, true> = {
   overflow: true,
 }
 
-const READ_OPTIONS = ['consistency', 'maxStaleMs', 'timeoutMs', 'untilMs', 'signal']
+const READ_OPTIONS: OptionKinds<ReadOptions> = {
+  consistency: 'string',
+  maxStaleMs: 'number',
+  timeoutMs: 'number',
+  untilMs: 'number',
+  signal: 'signal',
+}
+const EVENT_OPTIONS: OptionKinds<EventStreamOptions> = { signal: 'signal', capacity: 'number' }
+const CLOSE_OPTIONS: OptionKinds<CloseOptions> = { timeoutMs: 'number', transferLeadership: 'boolean' }
 
 /** Renames a management call's `timeoutMs` to `deadlineMs`. Throws INVALID. */
 function withDeadline<Options extends ManagementOptions & Pick<CallOptions, 'timeoutMs'>>(options: Options): Options {
@@ -33,44 +50,28 @@ function timed<Options extends CallOptions, Value>(options: Options, run: (optio
   return Object.hasOwn(options ?? {}, 'deadlineMs') ? new Promise((resolve) => resolve(run(withTimeout(options, 'Replica')))) : run(options)
 }
 
-/** Warns once of each unknown name. Refusing it would break the programs that have always passed it. */
-class UnknownNames {
-  readonly #warn: (text: string) => void
-  readonly #warned = new Set<string>()
+/** The replica itself checks the options of every other read. */
+function refuseStale(options: ReadOptions): Promise<never> | null {
+  const refusal = options?.consistency === 'stale' ? optionsRefusal('read', options, READ_OPTIONS) : null
+  return refusal && Promise.reject(refusal)
+}
 
-  constructor(warn: (text: string) => void) {
-    this.#warn = warn
-  }
-
-  check(what: string, name: string, known: readonly string[]): boolean {
-    if (known.includes(name)) return true
-    const key = `${what} ${name}`
-    if (this.#warned.has(key)) return false
-    this.#warned.add(key)
-    const meant = nearest(name, known)
-    this.#warn(`${key} is unknown and has no effect: use ${meant ?? `one of ${known.join(', ')}`}`)
-    return false
-  }
-
-  /** Returns the options without the unknown ones. */
-  filter<Options>(call: string, options: Options, known: readonly string[]): Options {
-    if (typeof options !== 'object' || options === null || Object.keys(options).every((name) => known.includes(name))) return options
-    return Object.fromEntries(Object.entries(options).filter(([name]) => this.check(`${call}: the option`, name, known))) as Options
-  }
+function requireEvent(type: string): void {
+  if (Object.hasOwn(EVENTS, type)) return
+  const known = Object.keys(EVENTS)
+  const meant = nearest(type, known)
+  const guess = meant === null ? '' : `: did you mean ${meant}?`
+  throw new BalsaError('INVALID', `on: unknown event ${type.slice(0, 100)}${guess}`, { hint: `The events are ${known.join(', ')}.` })
 }
 
 export function applicationCalls(member: SupervisedReplica): Partial<NodeReplica> {
   const { membership } = member
   // Copy the replica's own calls, because the returned ones replace them.
   const inner: Replica = Object.assign({}, member.replica)
-  const unknown = new UnknownNames(member.warn)
-  // Any other read refuses an unknown option.
-  const readable: <Options extends { readonly consistency?: string }>(call: Options) => Options = (call) =>
-    call?.consistency === 'stale' ? unknown.filter('read', call, READ_OPTIONS) : call
   return {
     propose: (command, call = {}) => timed(call, (options) => inner.propose(command, options)),
-    read: (query, call = {}) => timed(call, (options) => inner.read(query, readable(options))),
-    readWithAge: (query, call = {}) => timed(call, (options) => inner.readWithAge(query, readable(options))),
+    read: (query, call = {}) => timed(call, (options) => refuseStale(options) ?? inner.read(query, options)),
+    readWithAge: (query, call = {}) => timed(call, (options) => refuseStale(options) ?? inner.readWithAge(query, options)),
     readIndex: (call = {}) => timed(call, (options) => inner.readIndex(options)),
     waitFor: (condition, call = {}) => timed(call, (options) => inner.waitFor(condition, options)),
     changeMembership: (changes, call = {}) => timed(call, (options) => inner.changeMembership(changes, options)),
@@ -88,10 +89,17 @@ export function applicationCalls(member: SupervisedReplica): Partial<NodeReplica
       return (members.find(({ name }) => name === target)?.id ?? member.replica.leaderId) as MemberId
     },
     on: (type, listener) => {
-      unknown.check('on: the event', String(type), Object.keys(EVENTS))
+      requireEvent(String(type))
       return inner.on(type, listener)
     },
-    events: (options) => inner.events(unknown.filter('events', options, ['signal', 'capacity'])),
-    close: (options) => inner.close(unknown.filter('close', options, ['timeoutMs', 'transferLeadership'])),
+    events: (options) => {
+      checkOptions('events', options ?? {}, EVENT_OPTIONS)
+      return inner.events(options)
+    },
+    close: async (options) => {
+      // As a callback, `close` may get null or a signal's name.
+      if (typeof options === 'object' && options !== null) checkOptions('close', options, CLOSE_OPTIONS)
+      await inner.close(options)
+    },
   }
 }

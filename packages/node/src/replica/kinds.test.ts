@@ -27,15 +27,15 @@ describe('kindOf', () => {
 })
 
 describe('in a cluster', () => {
-  it.each([3, 4])('a Buffer stays a Buffer from cluster version 4, even in a snapshot (version %i)', async (maxClusterVersion) => {
-    const { call, follower, restart, states } = await simulate<State>(() => ({ initial, commands, maxClusterVersion }), {
+  it('a Buffer stays a Buffer, even in a snapshot', async () => {
+    const { call, follower, restart, states } = await simulate<State>(() => ({ initial, commands }), {
       snapshots: { maxLogBytes: 1, trailingEntries: 0 },
     })
     const result = await call(await follower(), 'put', Buffer.from('hi'))
     await restart(1)
     const all = (await states()).flatMap(({ value, key, nested }) => [value, key, nested.get(1)?.[0]])
-    expect([result, ...all].map((each) => Buffer.isBuffer(each))).toEqual(Array(10).fill(maxClusterVersion === 4))
-    expect(String(result)).toBe(maxClusterVersion === 4 ? 'hi' : '104,105')
+    expect([result, ...all].map((each) => Buffer.isBuffer(each))).toEqual(Array(10).fill(true))
+    expect(String(result)).toBe('hi')
   })
 
   it.each([false, true])('a Date created under a mocked system time is stored as a Date (fake timers: %s)', async (fakesTimers) => {

@@ -38,7 +38,6 @@ export class SupervisedReplica {
   /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
   readonly replica: Replica & OperatingCalls
   readonly membership: MembershipCalls
-  readonly warn: Parts['warn']
   readonly #parts: Parts
   /** Registrations and settings to apply again to each reopened replica. */
   readonly #setups = new Map<unknown, (replica: Replica) => void>()
@@ -53,7 +52,6 @@ export class SupervisedReplica {
     this.#parts = parts
     this.#line = new ProposalLine(new NodeClock(), parts.maxPendingProposals)
     this.#line.onResult = parts.metrics.committed
-    this.warn = parts.warn
     this.#current = lifecycle.front.replica
     this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
     const closed = lifecycle.stopped.then(async (error) => {

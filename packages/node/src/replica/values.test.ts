@@ -12,7 +12,7 @@ describe('values', () => {
       objects: [Object.create(null), JSON.parse('{"__proto__":{"admin":true}}')],
     }
     expect(copy(value)).toStrictEqual(value)
-    expect(copy([Buffer.of(1), runInNewContext('({ a: [new Map()] })')])).toStrictEqual([Uint8Array.of(1), { a: [new Map()] }])
+    expect(copy([Buffer.of(1), runInNewContext('({ a: [new Map()] })')])).toStrictEqual([Buffer.of(1), { a: [new Map()] }])
   })
 
   it('encodeValue keeps its stored byte format', () => {

@@ -66,8 +66,6 @@ interface EncoderHooks {
   readonly share?: (target: object) => number
   /** Returns the object whose contents to encode in place of those of `container`. */
   readonly contentsOf?: (container: object) => object
-  /** Whether to preserve Buffers. Otherwise a Buffer becomes a Uint8Array, as earlier releases expect. */
-  readonly keepsBuffers?: boolean | undefined
   /** Validates each object, and throws to refuse it. */
   readonly check?: (object: object, kind: Kind) => void
   readonly kindOf?: (object: object) => Kind
@@ -91,7 +89,7 @@ export const encodeValue = (value: unknown): Uint8Array => encodeWith(value, {})
  * Returns a deep copy of a value. Unlike `structuredClone`, it can also copy parts of the state inside a command or read.
  * @throws INVALID for a value that cannot be serialized.
  */
-export const cloneState = <Value>(value: Value): Value => decodeValue(encodeWith(value, { keepsBuffers: true })) as Value
+export const cloneState = <Value>(value: Value): Value => decodeValue(encodeValue(value)) as Value
 
 /** Decodes a value. `shared` holds the objects that the encoder's `share` hook has numbered. */
 export function decodeValue(bytes: Uint8Array, shared: readonly object[] = []): unknown {
@@ -115,7 +113,6 @@ interface Listing {
 function tagOf(object: object, hooks: EncoderHooks): Tag {
   const kind = (hooks.kindOf ?? kindOf)(object)
   hooks.check?.(object, kind)
-  if (kind === 'buffer' && hooks.keepsBuffers !== true) return 'bytes'
   return kind === 'array' && !isDense(object as unknown[]) ? 'sparseArray' : kind
 }
 

@@ -10,6 +10,7 @@ const ownAddress = (configuration: Configuration) => configuration.members[0]?.a
 const running = (address: string, clusterId = 7, secondName = 'b'): { type: 'running' } & ClusterView => ({
   type: 'running',
   clusterId,
+  memberId: asMemberId(2),
   kind: 'store',
   established: true,
   members: members.map((member, at) => ({ ...member, role: 'voter', ...[{ address }, { name: secondName }][at] })),

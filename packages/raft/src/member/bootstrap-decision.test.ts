@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId } from '../base/types.js'
+import { asMemberId, type MemberId } from '../base/types.js'
 import { decide, SETTLE_MS, type StartPlan } from './bootstrap-decision.js'
 import type { ClusterView, PeerState } from './cluster-view.js'
 
@@ -14,15 +14,19 @@ const EMPTY: PeerState = { type: 'undecided', clusterId: 7 }
 const running = (view: Partial<ClusterView> = {}): PeerState => ({
   type: 'running',
   clusterId: 7,
+  memberId: asMemberId(0),
   kind: 'store',
   established: true,
   members: voters(false),
   ...view,
 })
+/** Gives a view that names no responder the id of the member at its address. */
+const respondingAs = (memberId: MemberId, state: PeerState | null): PeerState | null =>
+  state?.type === 'running' && state.memberId === 0 ? { ...state, memberId } : state
 const decision = (b: PeerState, c: PeerState | null, own: Partial<StartPlan> = {}) =>
   decide(
     { ...plan, ...own },
-    members.slice(1).map((member, at) => ({ ...member, state: at === 0 ? b : c })),
+    members.slice(1).map((member, at) => ({ ...member, state: respondingAs(member.id, at === 0 ? b : c) })),
   )
 const waits = (reason: string) => ({ afterMs: Infinity, reason: expect.stringContaining(reason) })
 

@@ -154,12 +154,9 @@ export function ownEntry(plan: StartPlan, { members }: ClusterView): ListedMembe
   return fresh.findLast(isHere) ?? fresh.at(-1) ?? named.at(-1) ?? members.find((member) => member.name === '' && isHere(member))
 }
 
-/** Whether the member responds at one of the listed addresses. Releases up to 0.4.0 do not say their id. */
+/** Whether the member responds at one of the listed addresses. */
 const responds = (member: Member, { clusterId }: ClusterView, running: readonly Running[]): boolean =>
-  running.some(
-    ({ name, state }) =>
-      state.clusterId === clusterId && (state.memberId === undefined ? name === member.name : state.memberId === member.id),
-  )
+  running.some(({ state }) => state.clusterId === clusterId && state.memberId === member.id)
 
 /**
  * Whether a majority of the view's voters responds at the listed addresses. Otherwise the view may come from one wrong address. Voters that

@@ -6,28 +6,28 @@ import type { Configuration, Member, MemberId } from '../base/types.js'
 export interface ListedMember extends Member {
   /** `voter`, `learner` or `witness`. */
   readonly role: string
-  /** Whether the responder has seen a data directory of this member. Releases up to 0.2.0 omit this field. */
+  /** Whether the responder has seen a data directory of this member. A client port does not say. */
   readonly met?: boolean | undefined
 }
 
 /** What the responder also says in its hellos. */
 interface ResponderIds {
-  /** A hash of the cluster token that the responder states. Omitted if it states none, and by releases up to 0.5.0. */
+  /** A hash of the cluster token that the responder states. Omitted if it states none. */
   readonly tokenId?: number | undefined
-  /** The random id of the responder's process. Releases up to 0.6.0 omit this field. */
+  /** The random id of the responder's process. */
   readonly processId?: number | undefined
 }
 
 export interface ClusterView extends ResponderIds {
   readonly clusterId: number
-  /** The responder. Releases up to 0.4.0 omit this field. */
-  readonly memberId?: MemberId
+  /** The responder. */
+  readonly memberId: MemberId
   /** A `StateKind`, possibly of a later release. */
   readonly kind: string
   /** Whether the responder has seen an election. Until then, its member list may be a mistake that is about to be corrected. */
   readonly established: boolean
   readonly members: readonly ListedMember[]
-  /** Whether the responder stops if it finds another cluster for its member list. Releases up to 0.3.0 do not. */
+  /** Whether the responder stops if it finds another cluster for its member list. */
   readonly yields?: boolean
   /** The entries (see `entryOf`) that the responder does not dial, because its cluster may be a copy. Omitted if there are none. */
   readonly former?: readonly string[] | undefined
@@ -42,9 +42,7 @@ export const entryOf = ({ id, address }: Pick<Member, 'id' | 'address'>): string
 export type PeerState =
   /** `isUnresolved`: the host name has no address, perhaps not yet. */
   | { readonly type: 'unreachable'; readonly reason: string; readonly isUnresolved?: true }
-  /**
-   * The responder is opening a directory (`hasData` true), waiting to join (false) or being repaired. Releases up to 0.3.0 omit `hasData`.
-   */
+  /** The responder is opening a directory (`hasData` true), waiting to join (false) or being repaired. */
   | ({ readonly type: 'starting'; readonly hasData?: boolean } & ResponderIds)
   /** The responder's directory is empty, and it would bootstrap this cluster. */
   | { readonly type: 'undecided'; readonly clusterId: number }

@@ -72,7 +72,9 @@ it.each([false, true])('survives a failed write, and records them if it is asked
 })
 
 it('gives an empty member those of the peer that it joined through, even if that no longer responds', async () => {
-  const views = new Map([['y:1', { clusterId: 7, kind: 'store', established: true, members: [], former: ['2 b:1'] }]])
+  const views = new Map([
+    ['y:1', { clusterId: 7, memberId: asMemberId(2), kind: 'store', established: true, members: [], former: ['2 b:1'] }],
+  ])
   const probe = async () => ({ type: 'unreachable', reason: 'down' }) as const
   const { start } = await directory({ discovery: { peers: [{ name: 'm2', address: 'y:1' }], probe, views } })
   expect(await start(['x:1', 'y:1'], [])).toEqual(['2 b:1'])

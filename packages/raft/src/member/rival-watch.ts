@@ -51,7 +51,7 @@ export class RivalWatch {
   }
 
   /**
-   * Called when the transport refuses a member of another cluster. If probes fail, as with a one-way firewall or a peer at release 0.1.0,
+   * Called when the transport refuses a member of another cluster. If probes fail, as with a one-way firewall,
    * this is the only sign of that cluster. The call is ignored unless the cluster's id is the one that this member list would bootstrap.
    */
   onForeignHello({ clusterId, memberId }: Identity): void {

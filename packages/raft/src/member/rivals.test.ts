@@ -26,7 +26,7 @@ const ownCluster = (voters: (typeof a)[], learners: (typeof a)[] = [], more: Par
 })
 const at = (peer: typeof a, view: Partial<ClusterView>) => ({
   ...peer,
-  state: { type: 'running', clusterId: LISTED, kind: 'store', established: true, members: [], ...view } as const,
+  state: { type: 'running', clusterId: LISTED, memberId: peer.id, kind: 'store', established: true, members: [], ...view } as const,
 })
 
 const growing = ownCluster([grown], [b, c])
@@ -67,9 +67,8 @@ it.each([
 
 it('does not stop a recovered member when it finds the cluster that it was recovered from', () => {
   const recovered = ownCluster([a], [], { removed: [b.id, c.id] })
-  for (const met of [true, undefined])
-    for (const role of ['voter', 'learner'])
-      expect(verdictOf(portsOf(a, 5), recovered, [at(b, { members: listed(role, met, a, b, c) })])).toBeNull()
+  for (const role of ['voter', 'learner'])
+    expect(verdictOf(portsOf(a, 5), recovered, [at(b, { members: listed(role, true, a, b, c) })])).toBeNull()
   expect(verdictOf(portsOf(a, 5), recovered, [at(b, { members: listed('voter', false, b) })])).toBeNull()
   expect(verdictOf(portsOf(a, 5), recovered, [at(b, bootstrapped)])).toMatchObject({ type: 'rival' })
 })

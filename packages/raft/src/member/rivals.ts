@@ -4,7 +4,7 @@
  *
  * - A cluster is provisional while its voters are not a majority of the list. Each listed member is in only one cluster, so at least one
  *   of the two is provisional. Its members stop when they find the other cluster.
- * - Releases up to 0.3.0 never stop, and show this by omitting `yields`. The bootstrapped cluster then stops instead.
+ * - If neither is provisional, as after a removal, a cluster stops if the other lists its member as a learner that it has never met.
  * - A member that was recovered after a lost quorum has removed the others, so it is not provisional. It stops if it finds a cluster that
  *   has never seen its directory, but not if it finds the cluster that it was recovered from.
  *
@@ -92,15 +92,12 @@ export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: read
   }
   const expecting = established.flatMap((peer) => {
     const entry = entryIn(ports, peer.state)
-    // Skip a cluster that has seen this member's directory (`met`): the member was recovered from it. Old releases omit `met`. The
-    // directory then counts as unseen only if the member is listed as a learner or may grow from a single node.
-    const isUnmet = entry?.met === false || (entry?.met === undefined && (entry?.role === 'learner' || ports.growth !== undefined))
-    return entry !== undefined && isUnmet ? [{ ...peer, entry }] : []
+    // Skip a cluster that has seen this member's directory (`met`): the member was recovered from it.
+    return entry?.met === false ? [{ ...peer, entry }] : []
   })
   const inviting = expecting.filter(({ entry }) => entry.role === 'learner')
   if (!ownCluster.established) return inviting[0] === undefined ? null : { type: 'invited', peer: inviting[0], id: inviting[0].entry.id }
-  const neverMet = expecting.filter(({ entry }) => entry.met === false)
-  if (isLastVoter(ports, configuration)) return rivalVerdict(ports, neverMet)
+  if (isLastVoter(ports, configuration)) return rivalVerdict(ports, expecting)
   return rivalVerdict(ports, isProvisional(ports, configuration) ? expecting : inviting.filter(({ state }) => state.yields !== true))
 }
 

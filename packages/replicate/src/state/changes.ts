@@ -31,15 +31,10 @@ export interface Reached {
 const MAX_SEARCHES = 64
 
 /** Encodes a command's operations after their rollback. `reachedBy` returns how a state object, or its view, was first accessed. */
-export function encodeChanges(
-  operations: readonly unknown[],
-  reachedBy: (object: object) => Reached | undefined,
-  keepsBuffers = false,
-): Changes {
+export function encodeChanges(operations: readonly unknown[], reachedBy: (object: object) => Reached | undefined): Changes {
   if (operations.length === 0) return NO_CHANGES
   const paths = new Paths()
   const hooks = {
-    keepsBuffers,
     check: requireStorable,
     unwrap: (view: object) => reachedBy(view)?.target,
     share: (target: object) => paths.numberOf(reachedBy(target) as Reached),

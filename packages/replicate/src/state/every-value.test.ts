@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import { requirePassable } from '../../../node/src/replica/kinds.js'
-import { decodeValue, encodeWith } from '../../../node/src/replica/values.js'
+import { decodeValue, encodeValue, encodeWith } from '../../../node/src/replica/values.js'
 import { applyChanges } from './changes.js'
 import { Draft } from './draft.js'
 import { DIRECT } from './editor.js'
@@ -109,10 +109,10 @@ function attempt(run: () => unknown): unknown {
 
 type State = { value: unknown }
 function commit(state: State, command: (state: State) => unknown): unknown {
-  const { changes } = runCommand(state, (view: State) => void command(view), { draft: new Draft(), keepsBuffers: true })
+  const { changes } = runCommand(state, (view: State) => void command(view), { draft: new Draft() })
   applyChanges(state, changes, DIRECT)
   // Encode and decode the value, as a snapshot would.
-  return decodeValue(encodeWith(state.value, { keepsBuffers: true }))
+  return decodeValue(encodeValue(state.value))
 }
 
 describe.each(Object.entries({ ...STORABLE, ...OTHERS }))('%s', (kind, create) => {
@@ -125,13 +125,13 @@ describe.each(Object.entries({ ...STORABLE, ...OTHERS }))('%s', (kind, create) =
   })
 
   it('as a command argument, the value is either refused or copied like structuredClone copies it', () => {
-    const found = attempt(() => decodeValue(encodeWith(create(), { check: requirePassable, keepsBuffers: true })))
+    const found = attempt(() => decodeValue(encodeWith(create(), { check: requirePassable })))
     if (kind in STORABLE || found !== REFUSED) expect(found).toEqual(observe(kind in STORABLE ? create() : structuredClone(create())))
   })
 })
 
 it.each(Object.entries(STORABLE))('adding a property to a stored %s either works as in plain JavaScript or is refused', (_kind, create) => {
-  const stored = () => ({ value: decodeValue(encodeWith(create(), { keepsBuffers: true })) })
+  const stored = () => ({ value: decodeValue(encodeValue(create())) })
   for (const [property, [key, descriptor] = []] of Object.entries(PROPERTIES).map(([name, entry]) => [name, entry ?? undefined] as const)) {
     const ways = [(value: object) => withProperty(value, property)]
     // Also try plain assignment, except for `__proto__`, which the state treats as an ordinary key by design.

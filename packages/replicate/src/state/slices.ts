@@ -30,7 +30,7 @@ export class Captures {
 
   /** Returns a stream that encodes `value` as it is now, preceded by `header` if given. */
   encode(value: object, header?: Uint8Array): AsyncIterable<Uint8Array> {
-    const encoder = new Encoder(value, { keepsBuffers: true })
+    const encoder = new Encoder(value, {})
     const reference = new WeakRef(encoder)
     this.#encoders.add(reference)
     return this.#chunks(encoder, reference, header)

@@ -1,14 +1,14 @@
 import { inspect } from 'node:util'
 import { SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { cloneState, decodeValue, encodeWith } from '../../../node/src/replica/values.js'
+import { cloneState, decodeValue, encodeValue } from '../../../node/src/replica/values.js'
 import { applyChanges, type Changes } from './changes.js'
 import { Draft } from './draft.js'
 import { DIRECT } from './editor.js'
 import { fresh, randomCommand, type State } from './random-commands.test-support.js'
 import { runCommand, runReader } from './transaction.js'
 
-const text = (value: unknown) => encodeWith(value, { keepsBuffers: true }).join()
+const text = (value: unknown) => encodeValue(value).join()
 
 function commit<Value extends object>(state: Value, command: (state: Value) => unknown): number {
   const { changes } = runCommand(state, command, { draft: new Draft() })
@@ -25,7 +25,7 @@ describe('a command', () => {
       for (let left = random.int(8); left >= 0; left--) {
         const [command, failing] = [randomCommand(random), randomCommand(random)]
         expect(() => runCommand(state, (view) => [failing(view), JSON.parse('!')], { draft })).toThrow(SyntaxError)
-        const { result, changes } = runCommand(state, command, { draft, keepsBuffers: true })
+        const { result, changes } = runCommand(state, command, { draft })
         expect(result.join(), `result in batch ${batch}`).toBe(text(command(model)))
         applyChanges(state, changes, draft)
         log.push(changes)

@@ -34,20 +34,18 @@ export interface Context {
   readonly onBusy?: () => void
   /** Called for a write after the code has returned. The write has no effect. */
   readonly onLateWrite?: () => void
-  /** Whether Buffers in the result and the changes stay Buffers, instead of becoming Uint8Arrays. */
-  readonly keepsBuffers?: boolean
 }
 
 /** Returns a command's encoded result and changes. Throws the command's error, or INVALID for an unserializable result or change. */
 export function runCommand(state: object, command: InspectingCode, context: Context): { result: Uint8Array; changes: Changes } {
   const transaction = new Transaction(context, true)
   const result = transaction.run(state, command)
-  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodeOf(object), context.keepsBuffers) }
+  return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodeOf(object)) }
 }
 
 /** Runs `reader` on a read-only view of the state, and returns its encoded result. */
 export const runReader = (state: object, reader: Code): Uint8Array =>
-  new Transaction({ draft: new Draft(), keepsBuffers: true }, false).run(state, (view) => reader(view))
+  new Transaction({ draft: new Draft() }, false).run(state, (view) => reader(view))
 
 class Transaction {
   readonly context: Context
@@ -90,8 +88,8 @@ class Transaction {
   }
 
   #encode(value: unknown): Uint8Array {
-    const { draft, keepsBuffers } = this.context
-    return encodeWith(value, { unwrap: (view) => this.nodeOf(view)?.target, contentsOf: draft.contentsOf, keepsBuffers })
+    const { draft } = this.context
+    return encodeWith(value, { unwrap: (view) => this.nodeOf(view)?.target, contentsOf: draft.contentsOf })
   }
 
   #detach(error: unknown): unknown {

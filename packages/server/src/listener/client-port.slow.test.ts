@@ -2,7 +2,7 @@ import type { Server } from 'node:http'
 import { crc32 } from '@balsa/host'
 import type { KeyMetadata } from '@balsa/kv'
 import { type Credentials, encodeCommand, KvStateMachine, type QueryCaller, wireError } from '@balsa/machine/internal'
-import { BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { BalsaError, ManualClock } from '@balsa/raft'
 import { CLIENT_MAGIC } from '@balsa/raft/internal'
 import {
   type Admission,
@@ -54,7 +54,7 @@ class ScriptedHandler implements RequestHandler {
     return { handler: this, token: '' }
   }
 
-  async login({ user, password }: Credentials, _challenge: string, _from: string, signal: AbortSignal): Promise<Admission> {
+  async login({ user, password }: Credentials, _from: string, signal: AbortSignal): Promise<Admission> {
     if (password === 'slow') await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(void (this.gone = true))))
     if (password !== 'right') throw new BalsaError('UNAUTHENTICATED', 'no such user')
     const handler = new ScriptedHandler()
@@ -93,7 +93,7 @@ let native: NativeServer
 let clients: RawClient[] = []
 
 const nativeServer = (limits: Partial<ClientLimits> = {}): NativeServer =>
-  new NativeServer({ clock, random: new SeededRandom(1), crc32, limits, metrics, logger: SILENT_LOGGER, handler })
+  new NativeServer({ clock, crc32, limits, metrics, logger: SILENT_LOGGER, handler })
 
 async function open(limits: Partial<ClientLimits> = {}): Promise<string> {
   native = nativeServer({ ...LIMITS, ...limits })
@@ -164,7 +164,6 @@ describe('the Balsa protocol', () => {
         leaderAddress: '127.0.0.1:9',
         maxFrameBytes: DEFAULT_CLIENT_LIMITS.maxFrameBytes,
         maxInFlight: 4096,
-        challenge: expect.stringMatching(/^[\w-]{22}$/) as string,
       },
     })
     const pieces = made.pieces

@@ -1,6 +1,6 @@
 import { crc32 } from '@balsa/host'
 import { encodeCommand, KvStateMachine, type WatchRequest } from '@balsa/machine/internal'
-import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { asIndex, asTerm, BalsaError, ManualClock } from '@balsa/raft'
 import { type ClientLimits, NativeServer, type RequestHandler } from '@balsa/service/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { ClientPort } from './client-port.js'
@@ -70,7 +70,7 @@ async function open(limits: Partial<ClientLimits> = {}): Promise<void> {
     clock,
     metrics,
     logger: SILENT_LOGGER,
-    native: new NativeServer({ clock, random: new SeededRandom(1), crc32, limits, metrics, logger: SILENT_LOGGER, handler }),
+    native: new NativeServer({ clock, crc32, limits, metrics, logger: SILENT_LOGGER, handler }),
     grpc: createGrpcServer({ methods: new Map(), clock }),
     http: createHttpServer(source, metrics),
     httpInFlight: () => 0,

@@ -41,7 +41,7 @@ export interface RequestHandler {
   /** Authenticates by the common name of a verified certificate. `certificateName` is empty if there is no certificate. */
   admit(certificateName: string): Admission
   /** Authenticates by password or token; see `Authenticator.login`. */
-  login(credentials: Credentials, challenge: string, from: string, signal: AbortSignal): Promise<Admission>
+  login(credentials: Credentials, from: string, signal: AbortSignal): Promise<Admission>
   /** Whether a connection that authenticated with `token` may continue. */
   stillHolds(token: string): boolean
 }

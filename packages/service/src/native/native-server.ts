@@ -1,5 +1,5 @@
 import { Scheduler } from '@balsa/machine/internal'
-import { BalsaError, type Clock, type Crc32, type Random, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Crc32, type Timer } from '@balsa/raft'
 import { RequestMemory } from '../flow/request-memory.js'
 import { sweepEvery } from '../flow/sweeper.js'
 import type { ClientStream, ClientStreamHandlers } from '../ports/client-stream.js'
@@ -9,7 +9,7 @@ import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from './client-limits.js'
 import { type ClientInfo, ClientSession, type SessionHost } from './client-session.js'
 import type { RequestHandler } from './handler.js'
 
-export interface NativeServerOptions extends Pick<SessionHost, 'clock' | 'random' | 'crc32' | 'metrics' | 'logger'> {
+export interface NativeServerOptions extends Pick<SessionHost, 'clock' | 'crc32' | 'metrics' | 'logger'> {
   readonly limits?: Partial<ClientLimits>
   /** The handler for a connection that has not authenticated yet. */
   readonly handler: RequestHandler
@@ -21,7 +21,6 @@ const LEADERLESS_MS = 3000
 /** All connections of a member that speak the native protocol, and the limits that they share. */
 export class NativeServer implements SessionHost {
   readonly clock: Clock
-  readonly random: Random
   readonly crc32: Crc32
   readonly limits: ClientLimits
   readonly metrics: ServiceMetrics
@@ -40,7 +39,6 @@ export class NativeServer implements SessionHost {
 
   constructor(options: NativeServerOptions) {
     this.clock = options.clock
-    this.random = options.random
     this.crc32 = options.crc32
     this.limits = { ...DEFAULT_CLIENT_LIMITS, ...options.limits }
     this.metrics = options.metrics

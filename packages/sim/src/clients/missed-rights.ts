@@ -78,7 +78,7 @@ export class MissedRights {
 
   async #logIn({ service, replica }: KvMember): Promise<void> {
     const calledMs = this.#world.nowMs
-    const { token } = await service.handler().login({ user: GUEST, password: '', token: '' }, '', '', NEVER_ABORTED)
+    const { token } = await service.handler().login({ user: GUEST, password: '', token: '' }, '', NEVER_ABORTED)
     const { guestDeletedMs } = this.#model
     if (token === '' || guestDeletedMs >= calledMs) return
     const message = `${GUEST} logged in at member ${replica.id} at ${calledMs} ms, but was deleted at ${guestDeletedMs} ms`

@@ -92,7 +92,7 @@ export interface StoreBackend {
   readonly hasAdjustableLimits?: boolean
   /** The cluster version, if known. Calls use it to avoid sending commands that need a higher version. */
   readonly clusterVersion?: number | undefined
-  /** Whether the cluster is known to check the order of a session's writes. Absent for a server that has no sessions. */
+  /** True if the cluster checks the order of a session's writes. Absent for etcd, which has no sessions. */
   readonly checksOrder?: boolean
   /** True if the gets of one event-loop iteration should be sent as one `gets` query. The receiver owns the values of its response. */
   readonly batchesGets?: boolean

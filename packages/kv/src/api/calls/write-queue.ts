@@ -1,7 +1,7 @@
 /**
  * Sends a store's writes in the order in which they are added. `CallOrder` decides when that is.
  *
- * From cluster version 4, the state machine refuses a write until the previous write has a result or lies below `firstUnanswered`. Writes
+ * The state machine refuses a write until the previous write has a result or lies below `firstUnanswered`. Writes
  * can therefore be pipelined through any member. A write that the client abandons is applied before the next write or never: the next write
  * can skip it only by raising `firstUnanswered`, which makes the abandoned write stale.
  *
@@ -9,8 +9,7 @@
  * OUT_OF_ORDER, and is retried after hers. If she gives up instead, his retry says that 6 is the first write without a response. The
  * cluster then applies it, and refuses a late copy of 5.
  *
- * Older clusters do not check the order. For them, the writes of one event-loop iteration are sent as a batch, and the next batch waits for
- * their results, so that only a leader change in the middle of a batch can reorder writes.
+ * etcd has no sessions, and so does not check the order.
  *
  * After a failure, new writes wait and only the oldest write retries. Each result then releases two more retries, so the number of attempts
  * stays linear in the writes in flight. A member that reports a timeout is the exception: it still has the proposals, and merges retries
@@ -48,13 +47,6 @@ const NEXT_STAGES: Readonly<Record<Stage, readonly Stage[]>> = {
 }
 type Stage = 'waiting' | 'sent' | 'failed' | 'held' | 'probing'
 
-/** The writes in flight. The order check needs the previous write to ask for it too, so a batch begins only when none is in flight. */
-interface Batch {
-  readonly session: ClientSession
-  /** `ordered`: the cluster checks the order, so writes can join at any time. Otherwise they can join while it is `open`. */
-  state: 'ordered' | 'open' | 'closed'
-}
-
 interface Write {
   readonly draft: Draft
   readonly bytes: number
@@ -74,13 +66,13 @@ export class WriteQueue {
   readonly #waiting: Line<Call, Write>
   /** Whether `#waiting` is out of order, because a write with a lower number was appended. */
   #needsSorting = false
-  /** The writes that have been sent, in sequence order. All belong to `#batch`. */
+  /** The writes that have been sent, in sequence order. All belong to `#session`. */
   readonly #inFlight = new CallMap<Call, Write>()
   /** The number of in-flight writes whose stage is `failed`, `held` or `probing`. */
   #retrying = 0
   /** Whether the oldest write is retrying after a member reported a timeout. That member may merge retries with its pending proposals. */
   #isRejoining = false
-  #batch: Batch | null = null
+  #session: ClientSession | null = null
   #nextNumber = 1
   /** Set once the cluster is known to check dependencies. It stays set while a member reopens and does not know its version. */
   #checksDependencies = false
@@ -106,8 +98,7 @@ export class WriteQueue {
 
   /** Whether the cluster skips a write whose `link` does not hold. */
   get checksDependencies(): boolean {
-    const version = this.#environment.backend.clusterVersion ?? 1
-    return (this.#checksDependencies ||= this.#batch?.state === 'ordered' && hasRule(version, 'dependentWrites'))
+    return (this.#checksDependencies ||= hasRule(this.#environment.backend.clusterVersion ?? 1, 'dependentWrites'))
   }
 
   get waiting(): Call[] {
@@ -201,8 +192,8 @@ export class WriteQueue {
     const sentMs = this.#keeper.now()
     const session = this.#keeper.need(sentMs)
     if (session === null) return
-    if (this.#inFlight.size === 0) this.#beginBatch(session)
-    if (session !== this.#batch?.session || this.#batch.state === 'closed') return
+    if (this.#inFlight.size === 0) this.#session = session
+    if (session !== this.#session) return
     if (this.#needsSorting) this.#sortWaiting()
     this.#needsSorting = false
     while (this.#inFlight.size < this.#window.size && session.span < MAX_SESSION_RESULTS) {
@@ -215,7 +206,7 @@ export class WriteQueue {
       const sequence = session.nextSequence()
       call.stamp = { session, sequence, sentMs, responsesBefore: this.#window.responses }
       // The stamp of a series can express nothing but the order.
-      const sender = this.#series.senderFor(write.draft, this.#batch.state === 'ordered' && call.link === null ? call.stamp : null)
+      const sender = this.#series.senderFor(write.draft, this.#isOrdered && call.link === null ? call.stamp : null)
       call.begin(this.#request(call, write, session, sequence), sender)
     }
   }
@@ -224,11 +215,8 @@ export class WriteQueue {
     return this.#inFlight.first?.key
   }
 
-  #beginBatch(session: ClientSession): void {
-    const { backend, clock } = this.#environment
-    const batch: Batch = { session, state: backend.checksOrder === true || this.#checksDependencies ? 'ordered' : 'open' }
-    this.#batch = batch
-    if (batch.state === 'open' && backend.checksOrder === false) clock.defer(() => (batch.state = 'closed'))
+  get #isOrdered(): boolean {
+    return this.#environment.backend.checksOrder === true
   }
 
   #diskIsFull(refusal: BalsaError): void {
@@ -296,9 +284,9 @@ export class WriteQueue {
 
   #request({ link }: Call, { draft }: Write, session: ClientSession, sequence: number): StoreRequest {
     const { id, firstUnanswered } = session
-    invariant(id === this.#batch?.session.id, 'the writes in flight share one session')
+    invariant(id === this.#session?.id, 'the writes in flight share one session')
     invariant(sequence >= firstUnanswered, 'a write that has settled is not sent again')
-    const stamp: WriteStamp = { session: id, sequence, firstUnanswered, isOrdered: this.#batch.state === 'ordered' }
+    const stamp: WriteStamp = { session: id, sequence, firstUnanswered, isOrdered: this.#isOrdered }
     if (link !== null && this.checksDependencies) Object.assign(stamp, link.send(session, sequence))
     return { type: 'write', command: encodeCommand({ ...draft, stamp }) }
   }

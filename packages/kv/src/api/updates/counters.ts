@@ -1,4 +1,4 @@
-/** Implements `increment`. It is one command, unless the cluster is too old for that, or is etcd. */
+/** Implements `increment`. It is one command, except on etcd. */
 import { type CommandResult, parseCounter, ttlRefusal } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
@@ -44,17 +44,13 @@ export class Counters {
 
   async incrementInWindow(key: BytesLike, by: number, options: WindowOptions): Promise<WithTtl<number>> {
     checkCall('increment with windowMs', options)
-    const { commands } = this.#environment
     const increment = checked({ key: toKey(key), by, ttlMs: toNumber(options.windowMs, 'windowMs', 1), isWindow: true })
     const budget = new Budget(this.#environment, 'increment', options)
-    const whole = commands.mayHave('windowCounters') ? await this.#send(increment, budget, windowResult) : null
+    const whole = this.#environment.commands.mayHave('windowCounters') ? await this.#send(increment, budget, windowResult) : null
     if (whole !== null) return whole
-    const counted = commands.mayHave('counterCommands')
-      ? await this.#send({ ...increment, isWindow: false }, budget, incrementResult)
-      : null
-    const value = counted ?? (await this.#compareAndSwap(increment, budget))
+    const value = await this.#compareAndSwap(increment, budget)
     try {
-      return { value, remainingMs: await this.#timeLeft(increment, budget, counted !== null) }
+      return { value, remainingMs: await this.#timeLeft(increment.key, budget) }
     } catch (cause) {
       // A refusal would tell the caller that nothing was counted.
       throw new BalsaError('OUTCOME_UNKNOWN', `increment: the counter is now ${value}, but its window is unknown: ${messageOf(cause)}`, {
@@ -63,7 +59,7 @@ export class Counters {
     }
   }
 
-  /** Returns null if the cluster lacks the command. */
+  /** Returns null if the server turns out to be etcd, which lacks the command. */
   async #send<Result>(increment: Increment, budget: Budget, map: (result: CommandResult) => Result): Promise<Result | null> {
     try {
       return await this.#environment.commands.write('increment', budget.remaining(), map, () => ({
@@ -89,25 +85,10 @@ export class Counters {
     return Number(entry?.text())
   }
 
-  /** Returns the time that the counter has left. With `mayLackTtl`, first gives it a TTL if it has none. */
-  async #timeLeft({ key, ttlMs }: Increment, budget: Budget, mayLackTtl: boolean): Promise<number> {
-    for (;;) {
-      const entry = await readWithTtl(this.#environment, key, () => budget.inTurn())
-      if (entry?.lease !== 0n) return entry?.remainingMs ?? 0
-      // A later write has replaced the counter, which ended its window.
-      if (!mayLackTtl) return 0
-      const { succeeded } = await this.#environment.store.transaction(
-        {
-          compare: [
-            { key, createRevision: entry.createRevision },
-            { key, lease: 0n },
-          ],
-          success: [{ type: 'put', key, value: { keep: true }, ttlMs }],
-        },
-        budget.inTurn(),
-      )
-      if (succeeded) return ttlMs
-    }
+  async #timeLeft(key: Uint8Array, budget: Budget): Promise<number> {
+    const entry = await readWithTtl(this.#environment, key, () => budget.inTurn())
+    // Without a TTL, a later write has replaced the counter, which ended its window.
+    return entry?.remainingMs ?? 0
   }
 }
 

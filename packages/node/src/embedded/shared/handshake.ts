@@ -30,8 +30,8 @@ export interface Greeting {
   readonly clusterVersion: number
   /** The member's options, as `describeOptions` gives them. */
   readonly options: Readonly<Record<string, string>>
-  /** When the member's process opened the store, as the time of its entry. Release 0.8.0 does not send it. */
-  readonly openedMs?: number
+  /** When the member's process opened the store, as the time of its entry. */
+  readonly openedMs: number
 }
 
 interface Reply {

@@ -14,7 +14,7 @@ import { isClaim, MEMBER_PREFIX, type OpenerRole } from './openings.js'
 const SLOW_POLL_MS = 250
 /** The average pause otherwise. It varies, so that two openings that have withdrawn their claims do not collide again. */
 const FAST_POLL_MS = 50
-/** A claim, or a host without the lock, is passed over after this long. Each further claim doubles that, as starts slow each other. */
+/** A claim is passed over after this long. Each further claim doubles that, as starts slow each other. */
 const CLAIM_MS = 1000
 /** Further stores add no time, so that a suspended claimant does not outlast the default `openTimeoutMs`. */
 const MAX_STORES = 15
@@ -79,12 +79,11 @@ export class HostDials {
     return this.#living().find(({ entry }) => !isClaim(entry) && this.#sockets.hasLock(entry))?.entry
   }
 
-  /** A claim that still has time, or such a host of release 0.8.0, which makes no claims. */
+  /** A claim that still has time. */
   get starter(): SocketEntry | undefined {
-    const living = this.#living()
-    const claims = living.filter(({ entry }) => isClaim(entry))
+    const claims = this.#living().filter(({ entry }) => isClaim(entry))
     const limitMs = Math.min(this.stores, MAX_STORES) * CLAIM_MS * 2 ** Math.max(0, claims.length - 1)
-    return (claims.length > 0 ? claims : living).find(({ awaitedMs }) => awaitedMs < limitMs)?.entry
+    return claims.find(({ awaitedMs }) => awaitedMs < limitMs)?.entry
   }
 
   async pause(pace: 'slow' | 'fast'): Promise<void> {

@@ -6,8 +6,6 @@
  *
  * For example, the member's process dies, and `web` and `mail` survive. `web` claims the start, and `mail` connects to the claim. If `web`
  * is killed, the connection closes, and `mail` claims the start. If `web` is slow or suspended, `mail` claims it about a second later.
- *
- * A claim is listed among the hosts. So release 0.8.0, which has no claims, takes it for a host that has not responded yet, and waits too.
  */
 import type { Socket } from 'node:net'
 import type { SocketsDirectory } from '@balsa/host/internal'
