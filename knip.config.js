@@ -45,7 +45,7 @@ export default {
         'tests/compat/redis/application.mjs',
         'tests/compat/redis/socket-worker.mjs',
         'tests/process/sqlite/{digest,machine-checks,plain-sqlite-checks}.mjs',
-        'tests/release/record-fixtures.mjs',
+        'tests/release/recording/{lmdb-files,record,write}.mjs',
         'tests/release/workloads/{measure,measure-busy,measure-hopeless,measure-steady}.mjs',
         'tests/process/hung-disk-program.mjs',
         'tests/process/takeover-worker.mjs',

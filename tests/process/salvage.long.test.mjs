@@ -7,43 +7,29 @@ import { after, test } from 'node:test'
 import { openStore } from 'balsa'
 import { BALSACTL, until } from '../support/local-cluster.mjs'
 import { run } from '../../scripts/processes.mjs'
-import { releasedBuild } from '../release/released-build.mjs'
+import { unpack } from '../release/fixtures.mjs'
 import { flipBits } from './flip-bits.mjs'
+import { KEYS, valueOf, writeForSalvage } from './salvage-source.mjs'
 
 const root = mkdtempSync(join(tmpdir(), 'balsa-salvage-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 const balsactl = (...args) => run([process.execPath, BALSACTL, ...args])
-const KEYS = Array.from({ length: 50 }, (_, at) => `key/${100 + at}`)
-const valueOf = (name) => `<${name}>`.padStart(500)
-
-/** Creates a data directory in the state that a crash leaves: the last put is only in the log. */
-async function written(name, open) {
-  const dataDir = join(root, `${name}-source`)
-  const first = await open({ dataDir, maxLogBytes: 1_000_000 })
-  await first.put(KEYS[0], valueOf('overwritten'))
-  for (const key of KEYS) await first.put(key, valueOf(key))
-  while (readdirSync(dataDir).some((name) => name.startsWith('wal-0000000000000001.'))) await first.put('padding', Buffer.alloc(1_000_000))
-  await first.close()
-  cpSync(join(dataDir, 'tables'), `${dataDir}.tables`, { recursive: true })
-  const second = await open({ dataDir })
-  await second.put('newest', 'in the log')
-  await second.close()
-  rmSync(join(dataDir, 'tables'), { recursive: true })
-  cpSync(`${dataDir}.tables`, join(dataDir, 'tables'), { recursive: true })
-  return dataDir
-}
 
 async function assertKeys(store, lost) {
   for (const key of KEYS) assert.equal((await store.get(key))?.text(), key === lost ? undefined : valueOf(key))
   assert.equal((await store.get('newest')).text(), 'in the log')
 }
 
-const writers = { 'this release': openStore, '0.2.0': (await import(releasedBuild('0.2.0').index)).openStore }
-for (const [name, open] of Object.entries(writers)) {
+/** Each returns a directory as `writeForSalvage` leaves it. */
+const writers = {
+  'this release': () => writeForSalvage(join(root, 'source'), openStore).then(() => join(root, 'source')),
+  '0.2.0': async () => join((await unpack('0.2.0', 'compacted-log')).directory, 'data'),
+}
+for (const [name, write] of Object.entries(writers)) {
   let source
   const damagedCopy = async (text) => {
     const dataDir = mkdtempSync(join(root, 'copy-'))
-    cpSync(await (source ??= written(name, open)), dataDir, { recursive: true })
+    cpSync(await (source ??= write()), dataDir, { recursive: true })
     flipBits(dataDir, text)
     return dataDir
   }

@@ -2,12 +2,12 @@
 /** A new store survives an ample disk that fills at once. The disk is a large tmpfs, which is then shrunk. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { openStore, Replica, replicate } from 'balsa'
-import { releasedBuild } from '../release/released-build.mjs'
+import { unpack } from '../release/fixtures.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { HOST, pickPort } from '../support/ports.mjs'
 import { Table } from './table-machine.mjs'
@@ -164,12 +164,8 @@ test('a young store on a full disk deletes all its keys, and opens again', OPTIO
 
 test('a small log of 0.9.0 serves reads while it has room, and then the opening fails with NO_SPACE', OPTIONS, async (context) => {
   context.after(freeDisk)
-  /** @type {typeof openStore} */
-  const openEarlier = (await import(releasedBuild('0.9.0').index)).openStore
   const dataDir = mkdtempSync(join(root, 'data-'))
-  const earlier = await openEarlier({ dataDir, logger })
-  for (let at = 0; at < 45; at++) await earlier.put('key', 'value')
-  await earlier.close()
+  cpSync(join((await unpack('0.9.0', 'small-log')).directory, 'data'), dataDir, { recursive: true })
   let reads = 0
   const read = async () => {
     const store = await openStore({ dataDir, logger, openTimeoutMs: 500 })

@@ -1,196 +1,132 @@
-/** Tests that data written by the real programs of each release opens without loss. */
+/** The directories, backups and exports of each release's `balsad` open without loss. */
 import assert from 'node:assert/strict'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { createHmac, randomBytes } from 'node:crypto'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'node:test'
-import { connect, openStore } from 'balsa'
-import { succeed } from '../compat/checks.mjs'
-import { BALSAD, until } from '../support/local-cluster.mjs'
-import { RELEASES, releasedBuild } from './released-build.mjs'
-import { startCluster } from './support.mjs'
+import { describe, test } from 'node:test'
+import { connect } from 'balsa'
+import { until } from '../support/local-cluster.mjs'
+import { HOST } from '../support/ports.mjs'
+import { contents, keyOf, LASTING_MS, listing, READER, ROOT, using } from './fixture-programs.mjs'
+import { FIXTURES, unpack } from './fixtures.mjs'
+import { releasesSince } from './released-build.mjs'
+import { clusterOn, startCluster, startUpgraded } from './support.mjs'
 
-const builds = await Promise.all(
-  RELEASES.map(async (name) => ({ name, ...releasedBuild(name), old: await import(releasedBuild(name).index) })),
-)
-const login = { user: 'root', password: 'secret' }
-const keyOf = (number) => `app/${String(number).padStart(5, '0')}`
+const deadlineMs = 60_000
 
-async function using(opening, work) {
-  const store = await opening
-  try {
-    return await work(store)
-  } finally {
-    await store.close()
-  }
+async function memberOn(t, release, fixture, dataDir = 'n1') {
+  const { directory, expected } = await unpack(release, fixture)
+  const cluster = await clusterOn(t, directory, { size: 1 })
+  const member = Object.assign(cluster.members[0], { dataDir: join(directory, dataDir) })
+  return { directory, expected, cluster, member, endpoints: cluster.endpoints }
 }
 
-async function putAll(store, numbers, value) {
-  for (let at = 0; at < numbers.length; at += 200)
-    await Promise.all(numbers.slice(at, at + 200).map((number) => store.put(keyOf(number), value)))
+async function succeed(cluster, ...args) {
+  const { code, err } = await cluster.balsactl(args)
+  assert.equal(code, 0, err)
 }
 
-async function fill(store, keys = 300) {
-  await putAll(
-    store,
-    Array.from({ length: keys }, (_, number) => number),
-    'first',
-  )
-  await store.append(keyOf(1), ', appended')
-  await store.delete(keyOf(2))
-  await store.put(Uint8Array.of(0, 255), Buffer.alloc(100_000, 7))
-  await store.put(`long/${'k'.repeat(3000)}`, '')
-  await store.put('leased', 'x', { lease: (await store.grantLease(3_600_000)).id })
-}
-
-/** Returns the leases, and all keys with their metadata, both now and at an old revision. */
-async function contents(store) {
-  const entries = []
-  for (const options of [{}, { revision: 100 }]) {
-    for await (const { key, value, createRevision, modRevision, version, lease } of store.entries({ prefix: '' }, options))
-      entries.push([Buffer.from(key).toString('hex'), Buffer.from(value).toString('hex'), createRevision, modRevision, version, lease])
-  }
-  assert.ok(entries.length > 300)
-  return { entries, leases: await store.leases() }
-}
-
-async function oldMemberWithUsers(t, { old, ...release }) {
-  const cluster = await startCluster(t, { size: 1, program: release.balsad })
-  const { endpoints } = cluster
-  const expected = await using(old.connect({ endpoints }), async (store) => (await fill(store), contents(store)))
-  for (const { path, ...message } of [
-    { path: 'user/add', name: 'root', password: 'secret' },
-    { path: 'user/grant', user: 'root', role: 'root' },
-    { path: 'user/add', name: 'app', password: 'other' },
-    { path: 'role/add', name: 'reader' },
-    { path: 'role/grant', name: 'reader', perm: { permType: 'READ', key: btoa('app/'), range_end: btoa('app0') } },
-    { path: 'user/grant', user: 'app', role: 'reader' },
-    { path: 'enable' },
-  ]) {
-    const response = await fetch(`http://${endpoints[0]}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(message) })
-    assert.equal(response.status, 200, await response.text())
-  }
-  return { cluster, member: cluster.members[0], expected }
-}
-
-async function startWith(cluster, program) {
-  const [member] = cluster.members
-  member.program = program
-  await cluster.start(member)
-  await cluster.ready(member)
-}
-
-async function verifyWithUsers(cluster, expected) {
-  const { endpoints } = cluster
-  await startWith(cluster, BALSAD)
-  await using(connect({ endpoints, login }), async (store) => {
+async function useWithUsers({ endpoints }, expected) {
+  await using(connect({ endpoints, deadlineMs, login: ROOT }), async (store) => {
     assert.deepEqual(await contents(store), expected)
-    // A 0.1.0 client lists leases when it connects, so the member must allow that. The current client is denied the same call.
-    const app = { endpoints, protocol: 'etcd', login: { user: 'app', password: 'other' } }
-    const { id } = await store.grantLease(60_000)
-    assert.deepEqual(await using(builds[0].old.connect(app), (client) => client.leases()), [id])
-    await using(connect(app), (client) => assert.rejects(client.leases(), { code: 'PERMISSION_DENIED' }))
-    await store.revokeLease(expected.leases[0])
+    const { lease } = await store.get('leased')
+    assert.equal((await store.leaseInfo(lease)).ttlMs, LASTING_MS)
+    await store.revokeLease(lease)
     assert.equal(await store.get('leased'), null)
+    await store.append(keyOf(1), ' twice')
   })
-  await using(connect({ endpoints, login: { user: 'app', password: 'other' } }), async (store) => {
-    assert.equal((await store.get(keyOf(1))).text(), 'first, appended')
+  await using(connect({ endpoints, deadlineMs, login: READER }), async (store) => {
+    assert.equal((await store.get(keyOf(1))).text(), 'first, appended twice')
     await assert.rejects(store.put(keyOf(1), 'x'), { code: 'PERMISSION_DENIED' })
   })
 }
 
-for (const release of builds) {
-  for (const ending of ['stop', 'kill']) {
-    test(`${release.name}: opens a data directory with users and leases after a ${ending}`, async (t) => {
-      const { cluster, member, expected } = await oldMemberWithUsers(t, release)
-      await cluster[ending](member)
-      await verifyWithUsers(cluster, expected)
+describe('a member with users and leases', { concurrency: 2 }, () => {
+  for (const release of FIXTURES.member) {
+    for (const ending of ['stopped', 'killed'])
+      test(`${release}: opens the directory of a ${ending} member`, async (t) => {
+        const { cluster, expected, member } = await memberOn(t, release, 'member', ending)
+        await startUpgraded(cluster)
+        await useWithUsers(cluster, expected[ending])
+        const lmdbFiles = () => readdirSync(join(member.dataDir, 'tables')).filter((name) => /^state-0*[1-9].*\.mdb/.test(name))
+        await until(() => lmdbFiles().length === 0, { what: 'the converted LMDB file to be removed' })
+      })
+
+    test(`${release}: restores a backup`, async (t) => {
+      const { cluster, directory, expected, member } = await memberOn(t, release, 'member')
+      const place = ['--name=n1', `--data-dir=${member.dataDir}`, `--initial-cluster=n1=http://${HOST}:${member.peerPort}`]
+      await succeed(cluster, 'snapshot', 'restore', join(directory, 'backup'), ...place)
+      await startUpgraded(cluster)
+      await useWithUsers(cluster, expected.stopped)
     })
   }
+})
 
-  test(`${release.name}: restores a backup with users and leases`, async (t) => {
-    const { cluster, member, expected } = await oldMemberWithUsers(t, release)
-    const file = `${member.dataDir}.snapshot`
-    await succeed([process.execPath, release.balsactl, '--endpoints', member.endpoint, '--user', 'root:secret', 'snapshot', 'save', file])
-    await cluster.kill(member)
-    await rm(member.dataDir, { recursive: true })
-    const members = `n1=http://127.0.0.1:${member.peerPort}`
-    const { code, err } = await cluster.balsactl([
-      'snapshot',
-      'restore',
-      file,
-      '--name',
-      'n1',
-      '--data-dir',
-      member.dataDir,
-      '--initial-cluster',
-      members,
-    ])
-    assert.equal(code, 0, err)
-    await verifyWithUsers(cluster, expected)
-  })
-
-  test(`${release.name}: opens the directory of an embedded store`, async (t) => {
-    const dataDir = await mkdtemp(join(tmpdir(), 'balsa-release-'))
-    t.after(() => rm(dataDir, { recursive: true, force: true }))
-    const expected = await using(release.old.openStore({ dataDir }), async (store) => (await fill(store), contents(store)))
-    assert.deepEqual(await using(openStore({ dataDir }), contents), expected)
-  })
-}
-
-test('0.3.0: expiring keys keep their leases and their remaining time', async (t) => {
-  const dataDir = await mkdtemp(join(tmpdir(), 'balsa-release-'))
-  t.after(() => rm(dataDir, { recursive: true, force: true }))
-  const { old } = builds.find(({ name }) => name === '0.3.0')
-  const lease = await using(old.openStore({ dataDir }), async (store) => {
-    await store.put('lasting', 'v', { ttlMs: 3_600_000 })
-    await store.put('brief', 'v', { ttlMs: 2000 })
-    return (await store.get('lasting')).lease
-  })
-  await using(openStore({ dataDir }), async (store) => {
-    await until(async () => (await store.get('brief')) === null, { what: 'the key to expire' })
-    assert.equal((await store.get('lasting')).lease, lease)
-    const { ttlMs, remainingMs } = await store.leaseInfo(lease)
-    assert.ok(ttlMs === 3_600_000 && remainingMs > 3_000_000 && remainingMs < ttlMs - 1000, `${remainingMs} of ${ttlMs} ms`)
-    assert.equal(await store.touch('lasting', 60_000), true)
+test('imports the export of each release', async (t) => {
+  const cluster = await startCluster(t, { size: 1 })
+  const pairs = (lines) => lines.map((line) => line.replace(/ created .*/, ''))
+  await using(connect({ endpoints: cluster.endpoints, deadlineMs }), async (store) => {
+    for (const release of releasesSince('0.2.0')) {
+      const { directory, expected } = await unpack(release, 'member')
+      await store.delete({ prefix: '' })
+      await succeed(cluster, 'import', '--timeout=60s', join(directory, 'export.jsonl'))
+      assert.deepEqual(pairs(await listing(store)), pairs(expected.stopped.current), release)
+      assert.ok((await store.getWithTtl('leased')).remainingMs > LASTING_MS / 2, release)
+    }
   })
 })
 
-test('0.1.0: opens a data directory with a non-empty change buffer', async (t) => {
-  const [{ old, ...release }] = builds
-  const cluster = await startCluster(t, { size: 1, program: release.balsad })
-  const { endpoints } = cluster
-  const [member] = cluster.members
-  await using(old.connect({ endpoints }), (store) => fill(store, 5000))
-  await cluster.stop(member)
-
-  // Lower the thresholds, so that hundreds of writes fill the change buffer instead of millions. They do not affect the file format.
-  const host = join(release.root, 'packages/host/dist')
-  const eager = `${member.dataDir}-balsad.mjs`
-  await writeFile(
-    eager,
-    `import { THRESHOLDS } from ${JSON.stringify(join(host, 'lmdb/lmdb-options.js'))}
-THRESHOLDS.threadChanges = 10
-Object.assign(THRESHOLDS.buffer, { heavyChanges: 10, scatteredKeys: 4, runChanges: 32 })
-await import(${JSON.stringify(join(release.root, 'packages/balsa/dist/bin/balsad.js'))})`,
-  )
-  await startWith(cluster, eager)
-  const expected = await using(old.connect({ endpoints }), async (store) => {
-    await putAll(
-      store,
-      Array.from({ length: 250 }, (_, at) => 20 * at),
-      'second',
-    )
-    await store.delete(keyOf(1010))
-    return contents(store)
+for (const release of FIXTURES['wal-dir'])
+  test(`${release}: opens a killed member whose log has its own directory`, async (t) => {
+    const { cluster, directory, expected, member, endpoints } = await memberOn(t, release, 'wal-dir')
+    member.flags = ['--wal-dir', join(directory, 'wal')]
+    await startUpgraded(cluster)
+    await using(connect({ endpoints, deadlineMs }), (store) => store.put('brief/new', 'v'))
+    await cluster.kill(member)
+    await startUpgraded(cluster)
+    await using(connect({ endpoints, deadlineMs }), async (store) => {
+      assert.deepEqual(await contents(store), expected)
+      assert.equal((await store.get('brief/new')).text(), 'v')
+    })
   })
-  await cluster.stop(member)
-  const { LmdbBackend, NodeFileSystem } = await import(join(host, 'index.js'))
-  const tables = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory: join(member.dataDir, 'tables') })
-  const { bufferedChanges } = tables
-  await tables.close({ flush: false })
-  assert.ok(bufferedChanges > 0, 'the change buffer is in use')
 
-  await startWith(cluster, BALSAD)
-  assert.deepEqual(await using(connect({ endpoints }), contents), expected)
+test('0.1.0: opens a directory with a non-empty change buffer', async (t) => {
+  const { cluster, expected, endpoints } = await memberOn(t, '0.1.0', 'change-buffer')
+  await startUpgraded(cluster)
+  assert.deepEqual(await using(connect({ endpoints, deadlineMs }), contents), expected)
+})
+
+/** The auth revision of etcd when it saved the snapshot that 0.2.0 restored. That restore reset it to 1. */
+const ETCD_REVISION = 9
+
+/** A JWT with etcd's claims. */
+function etcdToken(key, username, revision) {
+  const claims = { username, revision, exp: Math.floor(Date.now() / 1000) + 3600 }
+  const body = [{ alg: 'HS256', typ: 'JWT' }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
+  return `${body}.${createHmac('sha256', key).update(body).digest('base64url')}`
+}
+
+test("0.2.0: a password change revokes etcd's JWTs in a store that was restored from etcd", async (t) => {
+  const { cluster, directory, member } = await memberOn(t, '0.2.0', 'etcd-restore')
+  const [key, keyFile] = [randomBytes(32).toString('hex'), join(directory, 'jwt.key')]
+  writeFileSync(keyFile, key)
+  member.flags = [`--auth-token=jwt,sign-method=HS256,priv-key=${keyFile}`]
+  const post = (path, body, headers = {}) =>
+    fetch(`http://${member.endpoint}/v3/${path}`, { method: 'POST', body: JSON.stringify(body), headers })
+  const put = async (token) => (await post('kv/put', { key: btoa('app/a'), value: btoa('4') }, { Authorization: token })).status
+  const login = async (name, password) => (await (await post('auth/authenticate', { name, password })).json()).token
+
+  // A token of 0.2.0, and three from etcd: one revoked before the snapshot, one current at the snapshot, and one issued after it.
+  const earlier = [1, ETCD_REVISION - 1, ETCD_REVISION, ETCD_REVISION + 100].map((revision) => etcdToken(key, 'app', revision))
+  const rootToken = etcdToken(key, 'root', ETCD_REVISION)
+  await startUpgraded(cluster)
+  assert.equal(await put(earlier[2]), 200)
+  assert.equal((await post('auth/user/changepw', { name: 'app', password: 'new' }, { Authorization: rootToken })).status, 200)
+  for (let starts = 0; starts < 2; starts++) {
+    await startUpgraded(cluster)
+    for (const token of earlier) assert.equal(await put(token), 401)
+    assert.equal(await put(await login('app', 'new')), 200)
+    assert.equal(await put(rootToken), 200)
+    await cluster.stop(member)
+  }
 })

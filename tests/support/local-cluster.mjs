@@ -94,10 +94,16 @@ export class LocalCluster {
     this.#options = options
   }
 
-  /** Starts all members and waits until they are ready. @param {LocalClusterOptions} options */
-  static async start(options) {
+  /** Gives the members their ports, and starts none. @param {LocalClusterOptions} options */
+  static async prepare(options) {
     const cluster = new LocalCluster(options)
     await cluster.#assignPorts()
+    return cluster
+  }
+
+  /** Starts all members and waits until they are ready. @param {LocalClusterOptions} options */
+  static async start(options) {
+    const cluster = await LocalCluster.prepare(options)
     try {
       for (const member of cluster.members) await cluster.start(member)
       await Promise.all(cluster.members.map((member) => cluster.ready(member)))

@@ -38,7 +38,7 @@ export async function damage(directory: string, text: string): Promise<void> {
   expect(files).toBeGreaterThan(0)
 }
 
-/** Returns an LMDB file that release 0.2.0 wrote (tests/release/record-fixtures.mjs), and the digest of what that release read from it. */
+/** Returns an LMDB file that release 0.2.0 wrote (tests/release/recording/lmdb-files.mjs), and the digest of what it read there. */
 export function fixture(name: string): { readonly bytes: Buffer; readonly digest: string } {
   const read = (ending: string): Buffer => readFileSync(new URL(`../legacy/testdata/${name}.${ending}`, import.meta.url))
   return { bytes: brotliDecompressSync(read('mdb.br')), digest: read('txt').toString().trim() }

@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * Uses release 0.2.0 to write the LMDB files that the importer's unit tests read, and a digest of what that release reads from each. Run it
- * only to add a case: `node tests/release/record-fixtures.mjs`.
+ * only to add a case: `node tests/release/recording/lmdb-files.mjs`.
  */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
@@ -9,8 +9,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'
-import { root } from '../../scripts/processes.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { root } from '../../../scripts/processes.mjs'
+import { releasedBuild } from '../released-build.mjs'
 
 const load = (/** @type {string} */ path) => import(join(releasedBuild('0.2.0').root, 'packages', path))
 const { TABLES } = await load('kv/dist/index.js')
