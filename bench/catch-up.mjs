@@ -10,7 +10,7 @@
  *   --mb N             megabytes of values for a shaped link (50)
  *   --unshaped-mb N    megabytes of values for an unshaped link (1000)
  *   --writes LIST      writes of 10 kB per second during the transfer (0,5)
- *   --sides LIST       balsa, etcd, a release such as 0.9.0, or the path of another build's balsad.js (balsa,etcd)
+ *   --sides LIST       balsa, etcd, the previous release's number, or the path of another build's balsad.js (balsa,etcd)
  *   --limit SECONDS    gives up a transfer after this time (600)
  *   --together         measures all shaped links at the same time, which is fair because they need little CPU
  */
@@ -21,7 +21,7 @@ import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
 import { Running } from '../tests/compat/checks.mjs'
-import { RELEASES, releasedBuild } from '../tests/release/released-build.mjs'
+import { PREVIOUS, releasedBuild } from '../tests/release/released-build.mjs'
 import { BALSAD, sleep } from '../tests/support/local-cluster.mjs'
 import { privateNetwork, whyNoPrivateNetwork } from '../tests/support/private-network.mjs'
 import { ETCD } from './load/servers.mjs'
@@ -49,8 +49,7 @@ if (obstacle !== false) refuse(`This benchmark ${obstacle}`)
 
 /** @param {string} side */
 function programOf(side) {
-  const release = RELEASES.find((each) => each === side)
-  const balsad = side === 'balsa' ? BALSAD : release === undefined ? resolve(side) : releasedBuild(release).balsad
+  const balsad = side === 'balsa' ? BALSAD : side === PREVIOUS ? releasedBuild().balsad : resolve(side)
   const command = side === 'etcd' ? [ETCD] : [process.execPath, balsad]
   try {
     const [version = ''] = execFileSync(command[0] ?? '', [...command.slice(1), '--version'], { encoding: 'utf8' }).split('\n')

@@ -2,24 +2,23 @@
 /**
  * npm run bench -- leader-changes [options]
  *
- * Counts the elections of three balsad that share one core under full load, on this build and on a release. Each member has a client with
- * 64 callers, which mix writes of 256 bytes, 16 KiB and 512 KiB with reads. Needs Linux and taskset.
+ * Counts the elections of three balsad that share one core under full load, on this build and on the previous release. Each member has a
+ * client with 64 callers, which mix writes of 256 bytes, 16 KiB and 512 KiB with reads. Needs Linux and taskset.
  *
  *   --seconds N     the length of each build's run (600)
- *   --release R     the release to compare with (0.9.0)
  */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { connect } from 'balsa'
 import { readFlags, wholeNumber } from '../scripts/usage.mjs'
-import { releasedBuild } from '../tests/release/released-build.mjs'
+import { PREVIOUS, releasedBuild } from '../tests/release/released-build.mjs'
 import { BALSAD, LocalCluster, until } from '../tests/support/local-cluster.mjs'
 import { scratchDirectory } from './load/rotation.mjs'
 
 const CALLERS = 64
-const flags = readFlags(import.meta.url, { seconds: { type: 'string', default: '600' }, release: { type: 'string', default: '0.9.0' } })
+const flags = readFlags(import.meta.url, { seconds: { type: 'string', default: '600' } })
 const seconds = wholeNumber('--seconds', flags.seconds)
-const builds = { 'this build': BALSAD, [flags.release]: releasedBuild(/** @type {'0.9.0'} */ (flags.release)).balsad }
+const builds = { 'this build': BALSAD, [PREVIOUS]: releasedBuild().balsad }
 const directory = scratchDirectory()
 // The members inherit this.
 execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', String(process.pid)])

@@ -100,13 +100,13 @@ export const fullSuites = [
     run: vitest([...withoutFolders(['packages', 'tests/tidy']), ...withoutTiers(LONG)], { deadlineMs: 25 * minutes }),
   },
   { name: 'unit-slow', run: slowUnitTests(false, 5 * minutes) },
-  { name: 'release', overlaps: true, run: nodeTest('tests/release', { selects: isForGate, env: { BALSA_RELEASES: 'newest' } }) },
+  { name: 'release', overlaps: true, run: nodeTest('tests/release', { selects: isForGate }) },
   { name: 'docs', overlaps: true, run: nodeTest('tests/docs', { selects: isForGate }) },
   { name: 'process', run: nodeTest('tests/process', { selects: isForGate, env: NO_EXTRA_CAS }) },
 ]
 
 /**
- * Each release of Node.js needs its own builds of Balsa's releases. They come first, because npm may need the extra CAs that the process
+ * Each release of Node.js needs its own build of the previous Balsa. It comes first, because npm may need the extra CAs that the process
  * tests turn off.
  * @param {string} release
  */
@@ -121,7 +121,7 @@ const freshSeeds = ({ seed, folder }) =>
 export const longSuites = [
   { name: 'lab-long', run: program(lab('--filter', SOAK_SCENARIOS.join()), SOAK) },
   { name: 'unit-long', run: vitest([LONG, `--testTimeout=${20 * minutes}`], SOAK) },
-  { name: 'release-long', run: nodeTest('tests/release') },
+  { name: 'release-long', run: nodeTest('tests/release', { selects: isForSoak }) },
   { name: 'docs-long', run: nodeTest('tests/docs', { selects: isForSoak }) },
   { name: 'process-long', run: nodeTest('tests/process', { selects: isForSoak, env: NO_EXTRA_CAS }) },
 ]

@@ -5,11 +5,12 @@ import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { LATEST_VERSION } from '@balsa/raft/internal'
 import { execute, succeed } from '../compat/checks.mjs'
 import { PYTHON } from '../compat/python-checks.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { root, tool } from '../../scripts/processes.mjs'
-import { releasedBuild } from '../release/released-build.mjs'
+import { clusterVersionOf, PREVIOUS, releasedBuild } from '../release/released-build.mjs'
 import { codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
 import { install, openTerminal } from './terminal.mjs'
@@ -75,7 +76,7 @@ test('embed a cluster, enable TLS and authentication, back up and restore', asyn
   await run('ctl root member list | grep -cE "voter|leader" # prints 3')
 })
 
-test('upgrade an embedded store of 0.1.0, and grow it', async (t) => {
+test(`upgrade an embedded store of ${PREVIOUS}, and grow it`, async (t) => {
   const { run, write, startApps } = await newUser(t)
   write(
     'old.mjs',
@@ -100,18 +101,19 @@ test('balsad with mTLS, authentication and RBAC, from flags and from a config fi
   await run('BALSA_LISTEN_PEER_URLS=http://127.0.0.1:2380 balsad --config-file balsa.yaml &\nctl app get config/motd # prints bye')
 })
 
-test('upgrade three members from 0.1.0, and roll back', async (t) => {
+test(`upgrade three members from ${PREVIOUS}, and roll back`, async (t) => {
   const { run } = await newUser(t)
   const old = `PATH="${releasedBuild().root}/node_modules/.bin:$PATH"`
   const runs = (/** @type {RegExp} */ pattern) =>
     until(async () => pattern.test(await run('curl -s http://127.0.0.{1,2,3}:2379/status || true')), { what: String(pattern) })
-  await run(`${old}\nbalsad --version # prints balsad 0.1.0\n${THREE_MEMBERS}`)
+  const runsAt = (/** @type {number} */ version) => runs(new RegExp(`("clusterVersion": ?${version}.*){3}`, 's'))
+  await run(`${old}\nbalsad --version # prints balsad ${PREVIOUS}\n${THREE_MEMBERS}`)
   await runs(/("ready": ?true.*){3}/s)
   await run(ON_PATH + codeOf('docs/upgrading.md', 'sh', 0))
-  await runs(/("clusterVersion": ?1.*){3}/s)
+  await runsAt(clusterVersionOf(PREVIOUS))
   await run(`${old} restart 3`)
   await run(codeOf('docs/upgrading.md', 'sh', 1))
-  await runs(/("clusterVersion": ?7.*){3}/s)
+  await runsAt(LATEST_VERSION)
   assert.match(await run(`${old} balsactl snapshot restore before-upgrade.snapshot --data-dir rollback`), / 1 keys/)
 })
 

@@ -1,5 +1,5 @@
 // @ts-check
-/** Tests the directory lock between real processes. tests/release/directory-lock.long.test.mjs adds the earlier releases. */
+/** Tests the directory lock between real processes. tests/release/directory-lock.long.test.mjs adds the previous release. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync, rmSync } from 'node:fs'

@@ -2,7 +2,7 @@
 /** Starts processes that lock a data directory, on Linux or on the systems that lock-shim.c imitates. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -39,11 +39,8 @@ export const newDirectory = () => mkdtempSync(join(scratch, 'd'))
  * @property {string} [checkout] the build to run; default: this one
  */
 
-/** Returns the URL of a checkout's lock module. In 0.1.0 it is not in the `fs` folder. @param {string} checkout */
-function lockModuleOf(checkout) {
-  const dist = join(checkout, 'packages/host/dist')
-  return pathToFileURL(join(dist, existsSync(join(dist, 'fs')) ? 'fs' : '', 'data-directory.js')).href
-}
+/** @param {string} checkout */
+const lockModuleOf = (checkout) => pathToFileURL(join(checkout, 'packages/host/dist/fs/data-directory.js')).href
 
 /** Returns a program that takes the lock, and exits on any input. @param {string} directory @param {Surroundings} surroundings */
 const program = (directory, { imitate = '', noShell = false, checkout = root }) => `

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { appendFileSync, readFileSync, renameSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { clusterVersionOf, PREVIOUS } from '../release/released-build.mjs'
 
 /** Longer than the test, so that only a known death frees a job, and nothing excuses a lost lock. */
 const ttlMs = 600_000
@@ -30,7 +31,9 @@ process.on('worker', () => {
 
 /** @type {typeof import('balsa')} */
 const { openStore } = await import(module)
-const store = await openStore({ dataDir, shared: true, deadlineMs: 120_000, openTimeoutMs: 120_000 })
+/** Lets a process of the previous release run the member. */
+const maxClusterVersion = clusterVersionOf(PREVIOUS)
+const store = await openStore({ dataDir, shared: true, deadlineMs: 120_000, openTimeoutMs: 120_000, maxClusterVersion })
 const own = await store.lock(`own/${name}`, { ttlMs })
 const [short, long] = [store.queue('short', { crashes: 100 }), store.queue('long', { crashes: 100 })]
 

@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * Starts, closes, suspends and kills the processes of a shared store, also during a takeover, and checks the history, the locks and the
- * jobs. Some of the processes run release 0.8.0.
+ * jobs. Some of the processes run the previous release.
  */
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import { releasedBuild } from '../release/released-build.mjs'
+import { PREVIOUS, releasedBuild } from '../release/released-build.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { generator } from './generator.mjs'
 import { Machine } from './shared-process.mjs'
@@ -17,7 +17,7 @@ import { Machine } from './shared-process.mjs'
 const SEED = Number(process.env['BALSA_SEED'] ?? 1)
 const ROUNDS = Number(process.env['BALSA_ROUNDS'] ?? 12)
 const SIZE = 4
-const RELEASED = pathToFileURL(releasedBuild('0.8.0').index).href
+const RELEASED = pathToFileURL(releasedBuild().index).href
 const PATIENTLY = { timeoutMs: 120_000, intervalMs: 100 }
 /** The monotonic clock, which all processes of a machine share, in microseconds. */
 const now = () => Number(process.hrtime.bigint() / 1000n)
@@ -57,7 +57,7 @@ class Fleet {
 
   /**
    * Ends the host, and sends a signal to the process that claims the next start. A suspended claimant is resumed once the others have gone
-   * on without it. A process of 0.8.0 claims nothing, so it is suspended until there is a claimant.
+   * on without it. A process of the previous release reports no claim, so it is suspended until there is a claimant.
    * @param {'kill' | 'close'} end @param {'SIGKILL' | 'SIGSTOP'} signal
    */
   async strikeClaimant(end, signal) {
@@ -107,7 +107,7 @@ class Fleet {
 
   /** Starts the missing processes, and waits until each has completed a call. */
   async settle(wantsReleased = () => false) {
-    // At most one runs 0.8.0, so two of this build survive any host: one to claim the start, and one to find that claimant gone.
+    // At most one runs the old release, so two of this build survive any host: one to claim the start, and one to find that claimant gone.
     while (this.running.size < SIZE) this.start(wantsReleased() && ![...this.running].some(({ isReleased }) => isReleased))
     const since = now()
     const hasProgress = () => {
@@ -194,7 +194,7 @@ test(`takeovers lose nothing (replay: BALSA_SEED=${SEED} BALSA_ROUNDS=${ROUNDS} 
   await Promise.all([...fleet.running].map((each) => fleet.close(each)))
   const [events, store] = [fleet.events(), await machine.open()]
   const total = Number((await store.get('n'))?.text())
-  context.diagnostic(`${total} increments, ${fleet.killedAt.size} kills, ${fleet.releasedCount} processes of 0.8.0`)
+  context.diagnostic(`${total} increments, ${fleet.killedAt.size} kills, ${fleet.releasedCount} processes of ${PREVIOUS}`)
   checkHistory(events, total)
   checkLocks(events)
   await checkJobs(events, fleet.killedAt, store)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { currentEtcd } from '../compat/programs.mjs'
-import { releasedBuild } from '../release/released-build.mjs'
+import { PREVIOUS, releasedBuild } from '../release/released-build.mjs'
 import { BALSAD, sleep, until } from '../support/local-cluster.mjs'
 import { scratch } from './deployment.mjs'
 import { skip, startCluster } from './wrong-mtu.mjs'
@@ -20,8 +20,8 @@ test("reports how etcd fares when the leader's large packets are dropped", { ski
   assert.match(health, /"health"/)
 })
 
-test('a healthy leader stays beside a follower with a wrong MTU, in a cluster with a member of 0.9.0', { skip }, async (t) => {
-  const commands = [CURRENT, CURRENT, [process.execPath, releasedBuild('0.9.0').balsad, '--insecure']]
+test(`a healthy leader stays beside a follower with a wrong MTU, in a cluster with a member of ${PREVIOUS}`, { skip }, async (t) => {
+  const commands = [CURRENT, CURRENT, [process.execPath, releasedBuild().balsad, '--insecure']]
   const { leader, follower, put, status, dropLarge } = await startCluster(scratch(t), commands)
   const before = await status(leader)
   await dropLarge(follower)

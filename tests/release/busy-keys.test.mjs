@@ -1,26 +1,24 @@
 /**
  * Several processes update one key, in virtual time, on one member and on three. The gate runs a few loads of the matrix, and
- * `release-long` all. `BALSA_WORKLOAD` selects loads of the whole matrix by a part of their name, and `BALSA_SEED` varies them.
+ * busy-keys.long.test.mjs all. `BALSA_WORKLOAD` selects loads of the whole matrix by a part of their name, and `BALSA_SEED` varies them.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
 import { root } from '../../scripts/processes.mjs'
-import { releasedBuild } from './released-build.mjs'
+import { PREVIOUS, releasedBuild } from './released-build.mjs'
 import { BUSY_MATRIX, busyLoad, MIXED_RELEASES, TWO_LOOPS, UNCONTENDED } from './workloads/busy-keys.mjs'
 
-/** The last release without reservations. */
-const before = releasedBuild('0.8.0').root
-const MIN_SHARE_OF_RATE = 0.65
+const before = releasedBuild().root
+const MIN_SHARE_OF_RATE = 0.95
 /** A put takes a round trip of 0.2 ms, and up to a few syncs of 1 ms. */
 const MAX_BYSTANDER_MS = 6
 const V8_FLAGS = ['--no-turbo-inlining', '--single-threaded-gc']
 const seed = process.env['BALSA_SEED'] ?? '1'
 const part = process.env['BALSA_WORKLOAD']
-const isGate = part === undefined && process.env['BALSA_RELEASES'] === 'newest'
 const IN_GATE = [...TWO_LOOPS, busyLoad(3, [0.2, 2, 40], 100)]
-const matrix = isGate ? IN_GATE : BUSY_MATRIX.filter(({ name }) => name.includes(part ?? ''))
+const matrix = part === undefined ? IN_GATE : BUSY_MATRIX.filter(({ name }) => name.includes(part))
 
 /** `checkouts` are those of the members and, if they differ, of the processes. */
 function outcomesOf(checkouts, loads) {
@@ -55,16 +53,15 @@ for (const hopeless of ['1', '2']) {
 }
 
 for (const { name } of TWO_LOOPS) {
-  test(`${name}: together they keep ${MIN_SHARE_OF_RATE} of the rate of 0.8.0, where one starves`, (t) => {
+  test(`${name}: together they keep ${MIN_SHARE_OF_RATE} of the rate of ${PREVIOUS}`, (t) => {
     const [ours, theirs] = [current[name], released[name]]
-    t.diagnostic(`${ours.perSecond} calls a second (0.8.0: ${theirs.perSecond})`)
-    assert.ok(theirs.failed > 0, details(name, theirs))
+    t.diagnostic(`${ours.perSecond} calls a second (${PREVIOUS}: ${theirs.perSecond})`)
     assert.ok(ours.perSecond >= MIN_SHARE_OF_RATE * theirs.perSecond, details(name, ours, theirs))
   })
 }
 
 for (const { name } of UNCONTENDED) {
-  test(`${name}: an uncontended update takes the time and the log entries that it took on 0.8.0`, () => {
+  test(`${name}: an uncontended update takes the time and the log entries that it took on ${PREVIOUS}`, () => {
     const [ours, theirs] = [current[name], released[name]]
     assert.ok(ours.succeeded >= theirs.succeeded, details(name, ours, theirs))
     assert.ok(ours.entries - ours.succeeded <= theirs.entries - theirs.succeeded, details(name, ours, theirs))
@@ -72,7 +69,7 @@ for (const { name } of UNCONTENDED) {
 }
 
 const MIXES = {
-  'members of 0.8.0 serve these clients': [before, root],
+  [`members of ${PREVIOUS} serve these clients`]: [before, root],
   'these members serve clients of both releases': [root, before, root],
 }
 for (const [mix, checkouts] of Object.entries(MIXES)) {
@@ -83,7 +80,7 @@ for (const [mix, checkouts] of Object.entries(MIXES)) {
   })
 }
 
-test('a distant client of 0.8.0 counts as before while the members and a nearer client are upgraded', () => {
+test(`a distant client of ${PREVIOUS} counts as before while the members and a nearer client are upgraded`, () => {
   const counter = busyLoad(3, [0.2, 40], 100, 'the same change')
   const [released, ...upgraded] = [[before], [root, before], [root, root, before]].map(
     (checkouts) => outcomesOf(checkouts, [counter])[counter.name],

@@ -1,4 +1,4 @@
-/** Jobs and schedules of every release since 0.4.0 survive an upgrade, and their workers share a queue with this release's. */
+/** Jobs and schedules of the previous release survive a rolling upgrade, and its workers share a queue with this release's. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -6,9 +6,9 @@ import { pathToFileURL } from 'node:url'
 import { openStore } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { appDirectory } from '../process/apps.mjs'
-import { clusterVersionOf, releasedBuild, releasesSince } from './released-build.mjs'
+import { clusterVersionOf, PREVIOUS, releasedBuild } from './released-build.mjs'
 
-const moduleOf = (release) => pathToFileURL(releasedBuild(release).index).href
+const RELEASED = pathToFileURL(releasedBuild().index).href
 const LINES = ['alone', 'once', 'keyed', 'g0', 'g1']
 const PATIENT = { timeoutMs: 120_000, intervalMs: 200 }
 
@@ -16,7 +16,7 @@ const APP = `
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const [module, release, options, hasPriorities] = JSON.parse(process.argv[2])
+const [module, release, options] = JSON.parse(process.argv[2])
 const store = await (await import(module)).openStore({ ...options, deadlineMs: 60_000 })
 const append = (key, value) => ({ type: 'append', key: 'log/' + key, value: value + ' ' })
 const patient = { attempts: Infinity, crashes: Infinity, backoffMs: 50 }
@@ -37,7 +37,7 @@ const producing = (async () => {
     const name = process.pid + '.' + n++
     const operations = ${JSON.stringify(LINES)}.flatMap((line) => {
       const options = { alone: {}, once: { once: 'only ' + name }, keyed: { coalesce: name, once: name } }[line] ?? { group: line }
-      if (hasPriorities) options.priority = (n % 3) - 1
+      options.priority = (n % 3) - 1
       return [append('added/' + line, name), queue.adding({ line, name, from: release, fails: n % 7 === 0 }, options)]
     })
     await store.transaction({ success: operations })
@@ -62,12 +62,12 @@ async function ask(app, command = 'read') {
   return JSON.parse(line)
 }
 
-async function upgradeUnderLoad(t, previous) {
+async function upgradeUnderLoad(t) {
   const site = await appDirectory(t)
   site.write('app.js', APP)
   function start(id, release) {
-    const [module, hasPriorities] = release === 'new' ? ['balsa', true] : [moduleOf(previous), previous !== '0.4.0']
-    return site.start(['app.js', JSON.stringify([module, release, { id, dataDir: id, members: site.members }, hasPriorities])])
+    const module = release === 'new' ? 'balsa' : RELEASED
+    return site.start(['app.js', JSON.stringify([module, release, { id, dataDir: id, members: site.members }])])
   }
   const apps = { a: start('a', 'old'), b: start('b', 'old'), c: start('c', 'old') }
   const untilLogs = (id, what, holds) => until(async () => holds(await ask(apps[id])), { what, ...PATIENT })
@@ -100,47 +100,10 @@ async function upgradeUnderLoad(t, previous) {
   t.diagnostic(`${LINES.length * logs['done/alone'].length} jobs, ${logs.ticks.length} ticks`)
 }
 
-const LEAVE = `
-const store = await (await import(process.argv[2])).openStore({ dataDir: 'data' })
-const queue = store.queue('q', { attempts: 1 })
-await queue.add('dead')
-await queue.add('running', { group: 'g' })
-await new Promise((running) => queue.work(({ data }) => (data === 'dead' ? Promise.reject(new Error('no')) : new Promise(() => running())), { ttlMs: 2000 }))
-await queue.add('waiting', { group: 'g' })
-await Promise.all([{ once: 'a' }, { once: 'b' }, { coalesce: 'c' }].map((key) => queue.add('reminder', { ...key, delayMs: 3_600_000 })))
-store.cron('tick', '0 0 29 2 *', { ttlMs: 3_600_000 }, () => {})
-while ((await store.get('_jobs/1/cron:tick/schedule')) === null || (await queue.counts()).dead === 0) await new Promise((go) => setTimeout(go, 20))
-process.kill(process.pid, 'SIGKILL')
-`
-
-async function openAfterKill(t, previous) {
-  const site = await appDirectory(t)
-  site.write('leave.js', LEAVE)
-  const old = site.start(['leave.js', moduleOf(previous)])
-  assert.equal(await old.exited, null, old.output())
-  const store = await openStore({ dataDir: join(site.directory, 'data') })
-  try {
-    const queue = store.queue('q')
-    assert.equal(await queue.cancel((await queue.get({ once: 'b' })).id), true)
-    assert.deepEqual([(await queue.add('a', { once: 'a' })).added, (await queue.add('b', { once: 'b' })).added], [false, true])
-    await queue.add('c', { coalesce: 'c', replace: true })
-    for await (const { id } of queue.dead()) await queue.retry(id)
-    const done = []
-    queue.work(() => undefined, { onComplete: ({ data }) => done.push(data) })
-    let ticks = 0
-    store.cron('tick', '* * * * * *', () => ++ticks)
-    await until(() => done.length >= 5 && ticks > 0, { what: 'the jobs and a tick', ...PATIENT })
-    assert.deepEqual(done.map(String).toSorted(), ['b', 'c', 'dead', 'running', 'waiting'])
-    assert.deepEqual(await queue.counts(), { waiting: 1, running: 0, dead: 0, workers: 1, oldestMs: 0 })
-  } finally {
-    await store.close()
-  }
-}
-
-/** The earlier release, which may not know how this one holds a `once` key, ends jobs in each way. */
-async function endOnceJobs(t, previous) {
+/** The previous release ends jobs in each way. */
+async function endOnceJobs(t) {
   const { directory } = await appDirectory(t)
-  const options = { dataDir: join(directory, 'data'), maxClusterVersion: clusterVersionOf(previous) }
+  const options = { dataDir: join(directory, 'data'), maxClusterVersion: clusterVersionOf(PREVIOUS) }
   async function using(open, use) {
     const store = await open(options)
     return use(store.queue('q', { attempts: 1 }), store).finally(() => store.close())
@@ -149,7 +112,7 @@ async function endOnceJobs(t, previous) {
     [{}, { group: 'g' }, { coalesce: ending }].map((given, at) => [ending, { ...given, once: `${ending} ${at}`, onceMs: 0 }]),
   )
   const added = await using(openStore, (queue) => Promise.all(jobs.map((job) => queue.add(...job))))
-  await using((await import(moduleOf(previous))).openStore, async (queue) => {
+  await using((await import(RELEASED)).openStore, async (queue) => {
     for (const [at, { id }] of added.entries()) if (jobs[at][0] === 'is cancelled') assert.equal(await queue.cancel(id), true)
     const handler = (job) => (job.data === 'dies' ? Promise.reject(new Error('no')) : job.data === 'commits' && job.commit([]))
     queue.work(handler, { onError: () => undefined })
@@ -162,10 +125,5 @@ async function endOnceJobs(t, previous) {
   })
 }
 
-for (const previous of releasesSince('0.4.0')) {
-  test(`three instances go from ${previous} to this release under load, and no job or tick is lost, doubled or reordered`, (t) =>
-    upgradeUnderLoad(t, previous))
-  test(`the waiting, running and dead jobs, keys and schedules of a killed ${previous} work with this release`, (t) =>
-    openAfterKill(t, previous))
-  test(`a once key is free after ${previous} has ended its job`, (t) => endOnceJobs(t, previous))
-}
+test(`three instances go from ${PREVIOUS} to this release under load, and no job or tick is lost, doubled or reordered`, upgradeUnderLoad)
+test(`a once key is free after ${PREVIOUS} has ended its job`, endOnceJobs)

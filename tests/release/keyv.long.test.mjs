@@ -1,5 +1,6 @@
-/** Tests the adapter with Keyv 5 and 6, also on entries that 0.2.0 wrote. The test installs Keyv 6, whose `engines` excludes Node 20. */
+/** Tests the adapter with Keyv 5 and 6, also on the key layout of 0.2.0. The test installs Keyv 6, whose `engines` excludes Node 20. */
 import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -8,15 +9,29 @@ import { after, test } from 'node:test'
 import { testStore } from 'balsa'
 import { Keyv as Keyv5 } from 'keyv'
 import { install } from '../docs/terminal.mjs'
-import { releasedBuild, releasesSince } from './released-build.mjs'
+import { PREVIOUS, releasedBuild } from './released-build.mjs'
 
 const project = mkdtempSync(join(tmpdir(), 'balsa-keyv-'))
 after(() => rmSync(project, { recursive: true, force: true }))
 await install(project, ['--ignore-scripts', 'keyv@6.2.0'])
 const { Keyv: Keyv6 } = createRequire(join(project, 'app.js'))('keyv')
 const { KeyvBalsa } = await import('balsa/keyv')
-const { KeyvBalsa: Released } = await import(join(releasedBuild('0.2.0').index, '../keyv.js'))
+const { KeyvBalsa: Previous } = await import(join(releasedBuild().index, '../keyv.js'))
 const HOUR_MS = 3_600_000
+
+/** Stores entries as 0.2.0 did: under the namespace that a Keyv instance set last. old-stores.test.mjs reads entries of the real one. */
+class OldLayout extends EventEmitter {
+  opts = {}
+  namespace = undefined
+  constructor(store) {
+    super()
+    this.keys = () => store.namespace(`keyv/${encodeURIComponent(this.namespace ?? '')}/`)
+  }
+  get = async (key) => (await this.keys().get(key))?.text()
+  set = (key, value, ttlMs) => this.keys().put(key, value, ttlMs ? { ttlMs } : {})
+  delete = async (key) => (await this.keys().delete(key)).deleted
+  clear = () => this.keys().delete({ prefix: '' })
+}
 
 async function setUp(t) {
   const store = await testStore({ deadlineMs: 60_000 })
@@ -27,7 +42,7 @@ async function setUp(t) {
     const adapter = new Adapter(store)
     return namespaces.map((namespace) => new Keyv({ store: adapter, namespace, throwOnErrors: true }))
   }
-  return { store, keys, share, open: on(KeyvBalsa), old: on(Released) }
+  return { store, keys, share, open: on(KeyvBalsa), old: on(OldLayout) }
 }
 
 async function list(keyv) {
@@ -113,7 +128,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
   ]) {
     test(`${name}: instances on one adapter find only their own 0.2.0 entries: ${namespaces.map(String).join()}`, async (t) => {
       const { share } = await setUp(t)
-      for (const [at, keyv] of share(Released, Keyv, namespaces).entries()) for (const key of 'abc') await keyv.set(key, at)
+      for (const [at, keyv] of share(OldLayout, Keyv, namespaces).entries()) for (const key of 'abc') await keyv.set(key, at)
       const all = share(KeyvBalsa, Keyv, namespaces)
       for (const [at, keyv] of all.entries()) {
         await keyv.set('b', at + 10)
@@ -122,7 +137,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
       for (const [at, keyv] of all.entries()) assert.deepEqual(await keyv.getMany([...'abc']), [at, at + 10, undefined])
       if (Keyv === Keyv5) {
         await assert.rejects(all[0].clear(), { code: 'INVALID' })
-        for (const [at, keyv] of share(Released, Keyv, namespaces).entries()) assert.equal(await keyv.get('b'), at + 10)
+        for (const [at, keyv] of share(OldLayout, Keyv, namespaces).entries()) assert.equal(await keyv.get('b'), at + 10)
         return
       }
       for (const [at, keyv] of all.entries()) {
@@ -136,7 +151,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
   for (const first of ['read', 'clear']) {
     test(`${name} finds entries that Keyv 5 stored through a shared adapter (first call: ${first})`, async (t) => {
       const { store, keys, open, share } = await setUp(t)
-      const [users, cache] = share(Released, Keyv5, ['users', 'cache'])
+      const [users, cache] = share(OldLayout, Keyv5, ['users', 'cache'])
       await open(Keyv, 'users').set('stale', 0)
       for (const keyv of [users, cache]) for (const key of ['k', 'stale']) await keyv.set(key, keyv.namespace)
       await users.set('brief', 1, HOUR_MS)
@@ -192,7 +207,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 }))
 test('Keyv 6 can attach to an adapter that Keyv 5 uses, but not the reverse', async (t) => {
   const { store } = await setUp(t)
   const on = (adapter) => [new Keyv5({ store: adapter, namespace: 'a' }), new Keyv6({ store: adapter, namespace: 'b' })]
-  for (const [at, keyv] of on(new Released(store)).entries()) await keyv.set('k', at)
+  for (const [at, keyv] of on(new OldLayout(store)).entries()) await keyv.set('k', at)
   for (const [at, keyv] of on(new KeyvBalsa(store)).entries()) assert.equal(await keyv.get('k'), at)
   const { store: adapter } = new Keyv6({ store: new KeyvBalsa(store), namespace: 'c' })
   assert.throws(() => new Keyv5({ store: adapter }), { code: 'INVALID' })
@@ -211,7 +226,7 @@ for (const [name, [Before, After, options]] of Object.entries(UPGRADES)) {
   test(`reads the entries that 0.2.0 wrote, and does not revive deleted or expired ones: Keyv ${name}`, async (t) => {
     const { store, keys, open, old } = await setUp(t)
     const [before, keyv] = [old(Before, 's', options), open(After, 's', options)]
-    // During a rolling deploy, the old release may write last.
+    // An entry in the old layout may be the later one.
     await keyv.set('c', 0)
     for (const key of 'abc') await before.set(key, 1)
     assert.deepEqual(await list(keyv), ['a=1', 'b=1', 'c=1'])
@@ -225,14 +240,11 @@ for (const [name, [Before, After, options]] of Object.entries(UPGRADES)) {
   })
 }
 
-for (const release of releasesSince('0.5.0')) {
-  for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
-    test(`${name}: the adapters of ${release} and of this build read each other's entries`, async (t) => {
-      const { share } = await setUp(t)
-      const { KeyvBalsa: Previous } = await import(join(releasedBuild(release).index, '../keyv.js'))
-      const both = [Previous, KeyvBalsa].flatMap((Adapter) => share(Adapter, Keyv, ['s']))
-      for (const [at, keyv] of both.entries()) await keyv.set(`k${at}`, at, HOUR_MS)
-      for (const keyv of both) assert.deepEqual(await list(keyv), ['k0=0', 'k1=1'])
-    })
-  }
+for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
+  test(`${name}: the adapters of ${PREVIOUS} and of this build read each other's entries`, async (t) => {
+    const { share } = await setUp(t)
+    const both = [Previous, KeyvBalsa].flatMap((Adapter) => share(Adapter, Keyv, ['s']))
+    for (const [at, keyv] of both.entries()) await keyv.set(`k${at}`, at, HOUR_MS)
+    for (const keyv of both) assert.deepEqual(await list(keyv), ['k0=0', 'k1=1'])
+  })
 }

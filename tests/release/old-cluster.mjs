@@ -1,4 +1,4 @@
-/** Starts real members of an earlier release, with old and new clients that keep writing. */
+/** Starts real members of the previous release, with old and new clients that keep writing. */
 import assert from 'node:assert/strict'
 import { connect } from 'balsa'
 import { Journal } from '../support/journal.mjs'

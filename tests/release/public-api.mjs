@@ -1,6 +1,6 @@
 // @ts-check
-/** Describes the public surface of a built checkout: each name, with the facts that later releases must keep. */
-import { readFileSync } from 'node:fs'
+/** Describes the public surface of a built checkout: each supported name, with the facts that the next release must keep. */
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
@@ -14,11 +14,12 @@ const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.jso
 export async function publicApi(checkout) {
   /** @param {string} path */
   const load = (path) => import(pathToFileURL(join(checkout, 'packages', path)).href)
-  const { ERROR_FAMILIES } = await load('raft/dist/index.js')
-  const { FLAG_NAMES } = await load('server/dist/index.js')
+  const { ERROR_FAMILIES } = await load('raft/dist/base/errors.js')
+  const { FLAG_NAMES } = await load('server/dist/config/flags.js')
   const { main } = await load('cli/dist/main.js')
   return new Map([
     ...exportsOf(checkout),
+    ['entry points', readdirSync(join(checkout, 'packages/balsa/dist/bundle')).filter((name) => /\.d\.c?ts$/.test(name))],
     ...Object.entries(ERROR_FAMILIES).map(([code, family]) => /** @type {Item} */ ([`error ${code}`, [family]])),
     ['balsad', [...FLAG_NAMES]],
     ...(await commandsOf(main, [])),
@@ -46,12 +47,22 @@ function exportsOf(checkout) {
     const source = program.getSourceFile(file)
     const module = source && checker.getSymbolAtLocation(source)
     if (module === undefined) throw new Error(`${file} is not built`)
-    const symbols = checker.getExportsOfModule(module)
+    const symbols = checker.getExportsOfModule(module).filter((symbol) => isSupported(checker, symbol))
     // List only the services here. The generated codecs derive from the messages, which protocolOf describes.
     if (name.startsWith('@balsa/proto/'))
       return [/** @type {Item} */ ([name, symbols.map((symbol) => symbol.name).filter((each) => each.endsWith('Service'))])]
     return symbols.map((symbol) => /** @type {Item} */ ([`${name} ${symbol.name}`, factsOf(checker, symbol)]))
   })
+}
+
+/**
+ * Whether neither the symbol nor any export that leads to it is marked as deprecated.
+ * @param {ts.TypeChecker} checker @param {ts.Symbol} symbol @returns {boolean}
+ */
+function isSupported(checker, symbol) {
+  if (symbol.declarations?.every((node) => ts.getJSDocDeprecatedTag(node) !== undefined)) return false
+  const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getImmediateAliasedSymbol(symbol) : undefined
+  return target === undefined || isSupported(checker, target)
 }
 
 /**
@@ -70,6 +81,7 @@ function factsOf(checker, exported) {
   const members = (type, prefix) =>
     checker
       .getPropertiesOfType(type)
+      .filter((member) => isSupported(checker, member))
       .filter(
         ({ name, declarations }) =>
           /^[a-z]/i.test(name) && declarations?.some((node) => !/\/lib\.[\w.]+$/.test(node.getSourceFile().fileName)),

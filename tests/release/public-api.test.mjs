@@ -1,45 +1,46 @@
-/** Programs written for a release keep working: everything in its API listing is still there. */
+/** Programs written for the previous release keep working: all that it supported is still there. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { root } from '../../scripts/processes.mjs'
-import { readListing } from './api-listing.mjs'
 import { publicApi } from './public-api.mjs'
-import { RELEASES } from './released-build.mjs'
+import { PREVIOUS, releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 
-const current = await publicApi(root)
+const [current, released] = [await publicApi(root), await publicApi(releasedBuild().root)]
+
+/** What this release removes on purpose, as the test reports it. The changelog gives the upgrade step for each. */
+const REMOVED = [
+  '@balsa/raft DurableStorage: useSafeNames/0',
+  '@balsa/server Member: credentials/2',
+  '@balsa/server/grpc GrpcCode',
+  'balsa Member: credentials/2',
+]
+/** The members that this release newly requires in an options type or a port, on the same terms. */
+const REQUIRED = []
 
 /** Matches the types that programs construct or implement. A new required member in one would break their compilation. */
 const SUPPLIED =
   /(Options| (Transport|TransportHandlers|StateMachine|DurableState|FileSystem|Clock|Random|Dialer|Connection|Backend|StoreBackend|Logger|Storage))$/
 const memberOf = (fact) => fact.split(/[?/]/)[0]
 
-const { releases, names } = readListing()
-const released = [...names]
-
-test('the listing has every release', () => {
-  assert.deepEqual(releases, [...RELEASES])
-  assert.ok(released.length > 500)
-})
-
-test('the released exports, types, flags, commands, RPCs, messages and error codes exist', () => {
-  const missing = released.flatMap(([name, additions]) => {
+test(`the supported exports, types, flags, commands, RPCs, messages and error codes of ${PREVIOUS} exist`, () => {
+  assert.ok(released.size > 500)
+  const missing = [...released].flatMap(([name, facts]) => {
     const now = current.get(name)
-    if (now === undefined) return [`${name} (${additions[0].release})`]
+    if (now === undefined) return [name]
     const isKept = (fact) => now.includes(fact) || (SUPPLIED.test(name) && now.includes(`${memberOf(fact)}?`))
-    return additions.flatMap(({ release, facts }) => facts.filter((fact) => !isKept(fact)).map((fact) => `${name}: ${fact} (${release})`))
+    return facts.filter((fact) => !isKept(fact)).map((fact) => `${name}: ${fact}`)
   })
-  assert.deepEqual(missing, [])
+  assert.deepEqual(missing.toSorted(), REMOVED.toSorted())
 })
 
-test('options and ports require only members that they had in their first release', () => {
-  const added = released.flatMap(([name, additions]) => {
-    const first = additions.findIndex(({ facts }) => facts.includes('(type)'))
-    if (!SUPPLIED.test(name) || first === -1) return []
-    const known = new Set(additions.slice(0, first + 1).flatMap(({ facts }) => facts.map(memberOf)))
+test(`options and ports require only members that they had in ${PREVIOUS}`, () => {
+  const added = [...released].flatMap(([name, facts]) => {
+    if (!SUPPLIED.test(name) || !facts.includes('(type)')) return []
+    const known = new Set(facts.map(memberOf))
     return (current.get(name) ?? []).filter((fact) => !fact.includes('?') && !known.has(memberOf(fact))).map((fact) => `${name}: ${fact}`)
   })
-  assert.deepEqual(added, [])
+  assert.deepEqual(added, REQUIRED)
 })
 
 test('the released HTTP routes are served', async (t) => {
@@ -48,8 +49,8 @@ test('the released HTTP routes are served', async (t) => {
     const response = await fetch(`http://${endpoints[0]}${route}`)
     assert.equal(response.status, 200, `${route}: ${await response.text()}`)
   }
-  const rpcs = released.filter(([name]) => name.startsWith('rpc '))
-  for (const route of rpcs.flatMap(([, additions]) => additions.flatMap(({ facts }) => facts))) {
+  const rpcs = [...released].filter(([name]) => name.startsWith('rpc '))
+  for (const route of rpcs.flatMap(([, routes]) => routes)) {
     const response = await fetch(`http://${endpoints[0]}${route}`)
     assert.equal(response.status, 405, `GET ${route}: ${await response.text()}`)
   }

@@ -1,5 +1,5 @@
 // @ts-check
-/** Builds the releases from git history, for tests that run old members or old clients. */
+/** Builds a release from git history. Tests run only the previous release; older ones are built only to record fixtures. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -25,8 +25,8 @@ export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
 export const releasesSince = (/** @type {Release} */ first) => RELEASES.slice(RELEASES.indexOf(first))
 /** Compares by the order of release. As text, '0.10.0' would sort before '0.9.0'. */
 export const isBefore = (/** @type {Release} */ release, /** @type {Release} */ other) => !releasesSince(other).includes(release)
-/** The releases for the long tests of running clusters. `BALSA_RELEASES=newest` leaves the older ones to the soak. */
-export const UPGRADED_RELEASES = process.env['BALSA_RELEASES'] === 'newest' ? RELEASES.slice(-1) : RELEASES
+/** The release whose members and clients run together with this build. */
+export const PREVIOUS = /** @type {Release} */ (RELEASES.at(-1))
 export const commitOf = (/** @type {Release} */ release) => RELEASED[release].commit
 export const clusterVersionOf = (/** @type {Release} */ release) => RELEASED[release].clusterVersion
 /** The build cache. It is outside the checkout, so that clones share it, and per platform and Node.js ABI, because of a native module. */
@@ -38,10 +38,10 @@ const CACHE = join(
 
 /**
  * The first call builds the release with its own locked dependencies; later calls reuse that build.
- * @param {Release} release
+ * @param {Release} [release]
  * @returns {{ root: string, balsad: string, balsactl: string, index: string }} the checkout, its programs and the `balsa` module
  */
-export function releasedBuild(release = '0.1.0') {
+export function releasedBuild(release = PREVIOUS) {
   const folder = join(CACHE, RELEASED[release].commit)
   if (!existsSync(folder)) build(release, folder)
   const balsa = join(folder, 'packages/balsa')
@@ -83,4 +83,4 @@ function archive(release) {
   }
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) for (const release of RELEASES) releasedBuild(release)
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) releasedBuild()

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { releasedBuild } from '../../release/released-build.mjs'
+import { PREVIOUS, releasedBuild } from '../../release/released-build.mjs'
 import { until } from '../../support/local-cluster.mjs'
 import { pickPort } from '../../support/ports.mjs'
 import { Project, request } from '../apps/project.mjs'
@@ -83,10 +83,10 @@ async function passesWithoutMajority([[port]], processes) {
   assert.equal((await request(port, '/lenient')).status, 200)
 }
 
-/** Installs release 0.6.0 in a folder inside the project, where it finds the project's libraries. */
+/** Installs the previous release in a folder inside the project, where it finds the project's libraries. */
 async function installRelease({ setup, cwd }) {
-  await succeed(['npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', cwd], { cwd: releasedBuild('0.6.0').root })
-  const project = new Project({ ...setup, directory: cwd, name: 'released', tarball: join(cwd, 'balsa-0.6.0.tgz') })
+  await succeed(['npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', cwd], { cwd: releasedBuild().root })
+  const project = new Project({ ...setup, directory: cwd, name: 'released', tarball: join(cwd, `balsa-${PREVIOUS}.tgz`) })
   await project.install()
   project.write('application.mjs', APPLICATION)
   return project
@@ -109,7 +109,7 @@ export async function adapters(project, valkey) {
     'three members': memberIn('data'),
     'three clients': () => ({ balsa: { endpoints: project.setup.endpoints } }),
     'a single node': () => ({ balsa: { dataDir: './single' } }),
-    'two members and one of 0.6.0': (id) => ({ ...memberIn('mixed')(id), installation: id === 'b' ? released : project }),
+    [`two members and one of ${PREVIOUS}`]: (id) => ({ ...memberIn('mixed')(id), installation: id === 'b' ? released : project }),
   }
   for (const [setup, optionsOf] of Object.entries(setups)) {
     const compare = async (ports, processes) => {

@@ -72,7 +72,7 @@ function servePages(app) {
   app.get('/page', ({ session }, response) => {
     const text = `${session.user ?? 'nobody'}: ${session.news ?? 'no news'}`
     delete session.news
-    // A request for an icon would run beside the next action. On Valkey and on 0.6.0, @fastify/session saves in every request.
+    // A request for an icon would run beside the next action. On Valkey, @fastify/session saves in every request.
     response.type('text/html').send(`<link rel="icon" href="data:,">${text}`)
   })
 }

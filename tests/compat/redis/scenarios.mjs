@@ -136,7 +136,6 @@ async function sockets(ports) {
 export const SCENARIOS = {
   'Socket.IO': (express) => sockets(express),
   'express-session': (express) => sessions(express, true),
-  // Release 0.6.0 lacks the option, and is never the first instance.
   disableTouch: async ([port]) => JSON.parse((await request(port, '/untouched')).text),
   '@fastify/session': (_, fastify) => sessions(fastify, false),
   'express-rate-limit': (express) => limits(express, ['/limited', '/refunded']),

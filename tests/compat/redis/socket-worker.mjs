@@ -30,7 +30,7 @@ async function withBalsa() {
   const [{ connect, openStore }, { createAdapter }] = modules.map((module) => load(module))
   const opening = 'endpoints' in balsa ? connect(balsa) : openStore(balsa)
   return {
-    adapter: createAdapter(oldBundle === undefined ? opening : await opening),
+    adapter: createAdapter(opening),
     ready: () => ACTIONS.users(),
     put: async () => (await opening).put('other', 'value'),
     async lock() {

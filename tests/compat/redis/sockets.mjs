@@ -1,8 +1,8 @@
-/** Socket.IO: each version of the library, a comparison with the Redis adapter under faults and load, and a deploy from Balsa 0.6.0. */
+/** Socket.IO: each version of the library, a comparison with the Redis adapter under faults and load, and a deploy of Balsa. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { dirname } from 'node:path'
-import { releasedBuild } from '../../release/released-build.mjs'
+import { PREVIOUS, releasedBuild } from '../../release/released-build.mjs'
 import { until } from '../../support/local-cluster.mjs'
 import { pickPort } from '../../support/ports.mjs'
 import { Project } from '../apps/project.mjs'
@@ -70,11 +70,10 @@ async function versions(setup) {
     )
 }
 
-/** A server of 0.6.0 finds another's namespace only once its key is written. */
 const finds = (worker, namespace, count) =>
   until(async () => (await worker.does('users', namespace)).length === count, { what: `${count} users in ${namespace}` })
 
-/** Replaces three workers of 0.6.0 one by one. One of them crashes, and one new worker restarts. */
+/** Replaces three workers of the previous release one by one. One of them crashes, and one new worker restarts. */
 async function rollingDeploy(workers, fork) {
   for (const [step, [at, signal]] of [
     [0, 'SIGTERM'],
@@ -121,8 +120,8 @@ export async function sockets(setup, valkey) {
   await project.check('broadcasts and requests work over the etcd API', () =>
     run(client('etcd'), (workers) => checkCalls(workers).then(() => stopCleanly(workers))),
   )
-  const [memberOf, oldBundle] = [await newMembers(), dirname(releasedBuild('0.6.0').index)]
-  await project.check('broadcasts and requests work throughout a deploy from 0.6.0', () =>
+  const [memberOf, oldBundle] = [await newMembers(), dirname(releasedBuild().index)]
+  await project.check(`broadcasts and requests work throughout a deploy from ${PREVIOUS}`, () =>
     run((name) => ({ ...memberOf(name), oldBundle }), rollingDeploy),
   )
 }

@@ -41,7 +41,7 @@ async function addUsers(endpoint) {
   }
 }
 
-/** A member with users: its directory after a stop, a backup and an export of that state, and its directory after more writes and a kill. */
+/** A member with users: its directory after a stop, a backup and an export of it, and the directory after more writes and a kill. */
 export async function member(old) {
   const cluster = await startOld(old, { size: 1 })
   const [[n1], { endpoints }] = [cluster.members, cluster]

@@ -92,10 +92,9 @@ const ONE_PROCESS = [
     streams: () => [busy('update', 350), busy('get, then compareAndPut', 350), ...bystanders(10)],
   },
   {
-    name: 'one process: updates and touches at cluster version 6',
+    name: 'one process: updates and touches',
     roundTripsMs: [4],
     seconds: 2,
-    member: { clusterVersion: 6 },
     streams: () => [busy('update, then touch', 500), ...bystanders(10)],
     verify: countsEach,
   },

@@ -15,7 +15,6 @@ import assert from 'node:assert/strict'
  * @property {string} name
  * @property {{ roundTripMs?: number, megabits?: number }} [link] default: 1 ms and 1,000 Mbit/s
  * @property {{ maxInFlight?: number }} [client]
- * @property {{ name: string, lackedBy: string[], maxSlowdown: number }} [guarantee] allows more time than the releases that lack it took
  * @property {(context: Context) => Promise<unknown>} [prepare] not timed
  * @property {(context: Context) => Promise<unknown>} run rejects if a call fails or a result is wrong
  */
@@ -88,7 +87,6 @@ const BURSTS = [
   },
   {
     name: 'burst: reads and writes of a few keys, interleaved',
-    guarantee: { name: 'a read waits for the earlier writes of its key', lackedBy: ['0.5.0', '0.6.0'], maxSlowdown: 2.1 },
     link: { roundTripMs: 10 },
     run({ store, between }) {
       const call = (/** @type {string} */ key) => (between(0, 1) === 0 ? store.get(key) : store.put(key, 'v', { ttlMs: 60_000 }))
@@ -171,7 +169,6 @@ const UPDATES = [
   },
   {
     name: 'updates: one key, with a function that waits and changes nothing',
-    guarantee: { name: 'updates of a key run in call order, so the first runs alone', lackedBy: ['0.5.0', '0.6.0'], maxSlowdown: 2.1 },
     prepare: ({ store }) => store.put('sum', '1'),
     run: ({ world, store }) => all(times(100, () => store.update('sum', () => world.sleep(20).then(() => undefined)))),
   },

@@ -1,0 +1,32 @@
+// @ts-check
+/** A client with the cluster's secret and its member are of different releases. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import * as current from 'balsa'
+import { appDirectory } from '../process/apps.mjs'
+import { PREVIOUS, releasedBuild } from './released-build.mjs'
+
+for (const memberIsOld of [true, false]) {
+  test(`a ${memberIsOld ? 'member' : 'client'} of ${PREVIOUS} shares channels and windows with this build`, async (context) => {
+    /** @type {typeof current} */
+    const previous = await import(pathToFileURL(releasedBuild().index).href)
+    const { directory, members: all } = await appDirectory(context)
+    const access = { members: { a: all.a }, secret: 's'.repeat(32), deadlineMs: 60_000 }
+    const member = await (memberIsOld ? previous : current).openStore({ ...access, dataDir: join(directory, 'a'), id: 'a' })
+    const client = await (memberIsOld ? current : previous).connect(access)
+    try {
+      const apps = [member.namespace('app/'), client.namespace('app/')]
+      const subscriptions = await Promise.all(apps.map((app) => app.channel('c').subscribe({ signal: AbortSignal.timeout(60_000) })))
+      for (const [at, app] of apps.entries()) {
+        assert.equal((await app.increment('n', 1, { windowMs: 3_600_000 })).value, at + 1)
+        await app.channel('c').publish({ at })
+        for (const messages of subscriptions) assert.deepEqual((await messages.next()).value, { at })
+      }
+    } finally {
+      await client.close()
+      await member.close()
+    }
+  })
+}
