@@ -105,7 +105,8 @@ class LimitStore implements FastifyRateLimitStore {
 
 /**
  * Returns the `store` option for @fastify/rate-limit. A request costs at most one write, and a second one if it extends the window.
- * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
+ * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options. Registering the plugin throws INVALID
+ * if another registration without a `prefix` would share its counts.
  */
 export function fastifyRateLimitStore(
   store: Namespace | PromiseLike<Namespace>,

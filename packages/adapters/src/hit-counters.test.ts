@@ -1,9 +1,12 @@
+import { createServer } from 'node:http'
 import fastifyRateLimit from '@fastify/rate-limit'
+import express, { type Request, type Response } from 'express'
+import { rateLimit } from 'express-rate-limit'
 import fastify from 'fastify'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { ExpressRateLimitStore } from './express-rate-limit.js'
 import { fastifyRateLimitStore } from './fastify-rate-limit.js'
-import { openStore, recordWarnings } from './adapters.test-support.js'
+import { listen, openStore, recordWarnings } from './adapters.test-support.js'
 import { hit, limiter } from './limiters.test-support.js'
 
 it.each([
@@ -40,17 +43,19 @@ it.each(['registrations', 'handlers'])("keeps Fastify's %s with different window
   expect(warnings).toEqual([])
 })
 
-it('warns that nameSpace does not separate registrations, unless they have a prefix', async () => {
-  const [store, warnings] = [await openStore(), recordWarnings()]
-  const register = async (prefix?: string) => fastify().register(fastifyRateLimit, { store: fastifyRateLimitStore(store, { prefix }) })
-  for (const prefix of ['a/', 'a/', undefined]) await register(prefix)
-  expect(warnings).toEqual([])
-  await register()
-  expect(warnings).toEqual([expect.stringContaining('nameSpace')])
+const NEEDS_PREFIX = { code: 'INVALID', message: expect.stringContaining('prefix') }
+
+it('refuses a registration that nameSpace would not separate, unless it has a prefix', async () => {
+  const store = await openStore()
+  const register = async (nameSpace: string, prefix?: string) => {
+    await fastify().register(fastifyRateLimit, { nameSpace, store: fastifyRateLimitStore(store, { prefix }) })
+  }
+  for (const prefix of ['a/', 'a/', undefined, 'rate-limit/']) await register('search', prefix)
+  await expect(register('login')).rejects.toMatchObject(NEEDS_PREFIX)
 })
 
-it("warns once if two registrations with different windows share a handler's counter", async () => {
-  const [store, warnings] = [await openStore(), recordWarnings()]
+it("refuses a handler's limit whose counter belongs to another registration", async () => {
+  const store = await openStore()
   const register = async (timeWindow: number) => {
     const app = fastify()
     await app.register(fastifyRateLimit, { timeWindow, store: fastifyRateLimitStore(store) })
@@ -58,19 +63,31 @@ it("warns once if two registrations with different windows share a handler's cou
   }
   const [one, other] = [await register(1000), await register(2000)]
   for (const timeWindow of [5000, 5000, 6000]) one.rateLimit({ timeWindow })
-  expect(warnings).toEqual([])
-  for (const timeWindow of [5000, 6000]) other.rateLimit({ timeWindow })
-  expect(warnings).toEqual([expect.stringContaining('nameSpace')])
+  expect(() => other.rateLimit({ timeWindow: 5000 })).toThrow('nameSpace')
 })
 
-it('warns once if two Express limiters share their counters without a prefix', async () => {
-  const [store, warnings] = [await openStore(), recordWarnings()]
-  const limit = (windowMs: number, prefix?: string) => new ExpressRateLimitStore(store, { prefix }).init({ windowMs })
-  for (const prefix of ['a/', 'a/', undefined]) limit(1000, prefix)
-  limit(2000)
-  expect(warnings).toEqual([])
-  for (const windowMs of [1000, 2000]) limit(windowMs)
-  expect(warnings).toEqual([expect.stringContaining('1000 ms and no prefix')])
+it('fails the second Express limiter with one window and no prefix, and leaves the first alone', async () => {
+  const store = await openStore()
+  const logger = { warn: vi.fn(), error: vi.fn() }
+  const limit = (prefix?: string) => rateLimit({ windowMs: 60_000, limit: 5, logger, store: new ExpressRateLimitStore(store, { prefix }) })
+  const app = express()
+  const limiters = { search: limit(), login: limit(), own: limit('own/'), shared: limit('rate-limit/') }
+  for (const [path, limiter] of Object.entries(limiters)) app.get(`/${path}`, limiter, (_, response) => void response.end())
+  app.use((error: Error, _: Request, response: Response, _next: unknown) => void response.status(500).send(error.message))
+  const url = await listen(createServer(app))
+  for (let hit = 0; hit < 5; hit++) expect((await fetch(`${url}/search`)).status).toBe(200)
+  const login = await fetch(`${url}/login`)
+  expect({ status: login.status, text: await login.text() }).toEqual({ status: 500, text: expect.stringContaining('prefix') })
+  expect(logger.error.mock.calls[0]?.[0]).toMatchObject(NEEDS_PREFIX)
+  expect((await fetch(`${url}/own`)).status).toBe(200)
+  expect((await fetch(`${url}/shared`)).status).toBe(429)
+})
+
+it('refuses one Express store for limiters with different windows', async () => {
+  const limits = new ExpressRateLimitStore(await openStore())
+  for (let again = 0; again < 2; again++) limits.init({ windowMs: 1000 })
+  expect(() => limits.init({ windowMs: 2000 })).toThrow('different windows')
+  await expect(limits.increment('ann')).rejects.toMatchObject({ code: 'INVALID' })
 })
 
 it('warns once if two functions compute the windows of one counter', async () => {

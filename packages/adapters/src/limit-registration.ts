@@ -1,29 +1,32 @@
 /**
- * Warns of limits that share their counters although the application may think them apart. They cannot be separated here, because all
+ * Refuses limits that would share their counters although the application may think them apart. They cannot be separated here, because all
  * instances must derive the same key, and the libraries pass nothing that identifies such a limit in another process.
  *
- * For example, `/login` and `/search` each get a limiter with a window of a minute, and neither store has a `prefix`. Both count Ann's
- * requests in `rate-limit/ann`, so her searches use up her login attempts.
+ * For example, `/login` and `/search` each get a limiter with a window of a minute, and neither store has a `prefix`. Both would count
+ * Ann's requests in `rate-limit/ann`, so her searches would use up her login attempts.
  */
+import { BalsaError } from '@balsa/raft'
 
 interface LimitFunctions {
   readonly timeWindow?: unknown
   readonly keyGenerator?: unknown
 }
 
-/** For each store, the first limiter without a prefix that has used each scope and window. Null once it has had its warning. */
-const firstUsers = new WeakMap<object, Map<string, symbol> | null>()
+/** For each store, the first limiter without a prefix that has used each scope and window. */
+const firstUsers = new WeakMap<object, Map<string, symbol>>()
 
-/** Records that `user` counts under `name` in the store. Returns true, once for each store, if another user does so too. */
-export function isNewlyShared(store: object, name: string, user: symbol): boolean {
-  if (!firstUsers.has(store)) firstUsers.set(store, new Map())
-  const users = firstUsers.get(store)
-  if (!users) return false
+/** Records that `user` counts under `name` in the store. Returns false if another user has done so first. */
+export function takeCounters(store: object, name: string, user: symbol): boolean {
+  const users = firstUsers.get(store) ?? new Map<string, symbol>()
+  firstUsers.set(store, users)
   if (!users.has(name)) users.set(name, user)
-  if (users.get(name) === user) return false
-  firstUsers.set(store, null)
-  return true
+  return users.get(name) === user
 }
+
+export const needsPrefix = (problem: string): BalsaError =>
+  new BalsaError('INVALID', `${problem}. Give this one's store a prefix, as in { prefix: 'logins/' }`, {
+    hint: "If they should share their counts, give it { prefix: 'rate-limit/' }, which is the default.",
+  })
 
 const warn = (message: string): void => process.emitWarning(`fastifyRateLimitStore: ${message}`, 'BalsaWarning')
 
@@ -47,11 +50,8 @@ export class Registration {
   /** The plugin does not pass `nameSpace` to a store, so a second registration is the only sign that an application may rely on it. */
   #checkOtherRegistrations(store: object, scope: string, window: number | 'variable'): void {
     const name = `${scope}${window}`
-    if (!isNewlyShared(store, name, this.#id)) return
-    warn(
-      `two registrations have a limit with the same route and timeWindow (${name}), and share its counts, whatever their nameSpace. ` +
-        'Give each store a prefix, or the same prefix if they should share.',
-    )
+    if (takeCounters(store, name, this.#id)) return
+    throw needsPrefix(`fastifyRateLimitStore: two registrations would share the counts of a limit (${name}), whatever their nameSpace`)
   }
 
   #checkOtherFunctions(scope: string, limit: LimitFunctions): void {

@@ -4,7 +4,7 @@ import { ExpressRateLimitStore, type ExpressRateLimitStoreOptions } from './expr
 import type { TestStore } from '../../node/src/test-store/test-store.js'
 
 export function limiter(store: Namespace, windowMs: number, options?: ExpressRateLimitStoreOptions): ExpressRateLimitStore {
-  const limits = new ExpressRateLimitStore(store, options)
+  const limits = new ExpressRateLimitStore(store, { prefix: 'rate-limit/', ...options })
   limits.init({ windowMs })
   return limits
 }
