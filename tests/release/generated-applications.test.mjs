@@ -24,6 +24,9 @@ function setupOf(checkout) {
   return { load, endpoint: valkey.endpoint, loadBalsa: (name) => fromBundle(`./${name}.cjs`) }
 }
 
+/** Up to 0.10.0, a session could outlast its cookie by a minute. */
+const setupOfRelease = (release) => ({ ...setupOf(releasedBuild(release).root), maxSlackMs: 60_000 })
+
 test('sessions behave as with connect-redis', () => assertAlike(setupOf(root), 'sessions', seedsUpTo(40)))
 
 test('nearly idle sessions end as with connect-redis', () => assertAlike(setupOf(root), 'idle sessions', seedsUpTo(20)))
@@ -38,7 +41,7 @@ for (const [fault, kind, seed, type, what] of [
   ['a client that stays refused', 'limits', 17, 'hits', 'refusals'],
 ])
   test(`the comparison finds a fault of 0.7.0: ${fault}`, async () => {
-    const difference = await findDifference(setupOf(releasedBuild('0.7.0').root), kind, seed)
+    const difference = await findDifference(setupOfRelease('0.7.0'), kind, seed)
     assert.deepEqual([difference?.plan.steps.at(-1).type, difference?.what], [type, what])
   })
 
@@ -48,7 +51,7 @@ for (const [fault, seed, ending, what] of [
   ['a response without a body that a late error loses', 10, 'errorAfterNoContent', 'response.status'],
 ])
   test(`the comparison finds a fault of 0.8.0: ${fault}`, async () => {
-    const difference = await findDifference(setupOf(releasedBuild('0.8.0').root), 'idle sessions', seed)
+    const difference = await findDifference(setupOfRelease('0.8.0'), 'idle sessions', seed)
     assert.deepEqual([difference?.plan.steps.at(-1).ending, difference?.what], [ending, what])
   })
 

@@ -124,10 +124,10 @@ it('with disableTouch, renews no session, but ends one whose cookie the applicat
 it('lets no save of @fastify/session 10 undo a logout that is pending', async () => {
   const sessions = new FastifySessionStore(await openStore())
   const data = { cookie: {}, encryptedSessionId: 'signed' }
-  await Promise.all([sessions.set('id', data), sessions.destroy('id'), sessions.set('id', data)])
-  expect(await sessions.get('id')).toBe(null)
   await sessions.set('id', data)
-  expect(await sessions.get('id')).toEqual(data)
+  const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
+  await Promise.all([sessions.destroy('id'), sessions.set('id', Object.assign({ user: 'ann' }, data, read))])
+  expect(await sessions.get('id')).toBe(null)
 })
 
 it('lists, counts and clears sessions, and revives none', async () => {

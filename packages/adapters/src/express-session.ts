@@ -5,7 +5,7 @@ import { checkOptions } from '@balsa/raft/internal'
 import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'
-import { holdResponse, holdResponses } from './held-responses.js'
+import { holdResponse, holdResponses, type IfFailed } from './held-responses.js'
 import { takeEndCall, watchEnd } from './session-caller.js'
 import { expiryOf } from './session-json.js'
 import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
@@ -51,11 +51,13 @@ export class ExpressSessionStore extends Store {
     return session
   }
 
-  /** Stores a session until its cookie expires. The library's own save of an unchanged session only renews it. */
+  /** Stores a session, unless it has ended since it was read. The library's own save of an unchanged session only renews it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     const isOfLibrary = takeEndCall(requestOf(session))
-    const write = this.#sessions.save(id, session, () => isOfLibrary).then(() => undefined)
-    holdResponse(requestOf(session), write)
+    let ifFailed: IfFailed = 'send'
+    const onChange = (): void => void (ifFailed = 'replace')
+    const write = this.#sessions.save(id, session, { isOfLibrary: () => isOfLibrary, onChange }).then(() => undefined)
+    holdResponse(requestOf(session), write, ifFailed)
     return this.#sessions.settleWrite(write, callback)
   }
 
@@ -70,7 +72,7 @@ export class ExpressSessionStore extends Store {
   /** Deletes a session. */
   destroy(id: string, callback?: Callback): Promise<void> {
     const write = this.#sessions.destroy(id)
-    holdResponses(({ req }) => (req as { sessionID?: string }).sessionID === id, write)
+    holdResponses(({ req }) => (req as { sessionID?: string }).sessionID === id, write, 'replace')
     return this.#sessions.settleWrite(write, callback)
   }
 

@@ -86,11 +86,9 @@ export class FastifySessionStore {
     return settle(linked, callback)
   }
 
-  /** Stores a session until its cookie expires. The library's own save of an unchanged session only renews it. */
+  /** Stores a session, unless it has ended since it was read. The library's own save of an unchanged session only renews it. */
   set(id: string, session: StoredSession, callback?: Callback): Promise<void> {
-    // Versions without generations save a request's session with `set` even while its `destroy()` is pending, which would undo the logout.
-    const mayRevive = 'encryptedSessionId' in session && !('__fastifySessionMetadata' in session)
-    const write = (mayRevive ? this.#destroying.get(id) : undefined) ?? this.#save(id, this.#linked(session)).then(() => undefined)
+    const write = this.#save(id, this.#linked(session)).then(() => undefined)
     holdResponse(requestOf(session)?.raw, write)
     return this.#sessions.settleWrite(write, callback)
   }
@@ -115,7 +113,10 @@ export class FastifySessionStore {
 
   #save(id: string, session: StoredSession, condition?: SaveCondition): Promise<boolean> {
     const request = requestOf(session)
-    return this.#sessions.save(id, session, () => isSavedByPlugin(session, this, request?.raw, isWrapped(request)), condition)
+    return this.#sessions.save(id, session, {
+      isOfLibrary: () => isSavedByPlugin(session, this, request?.raw, isWrapped(request)),
+      condition,
+    })
   }
 
   #linked(session: StoredSession & { readonly __balsa?: unknown }): StoredSession {

@@ -19,25 +19,48 @@ const MIN_LINGER_MS = 1000
 
 type Method = (...given: unknown[]) => unknown
 
+const UNAVAILABLE = 'HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n'
+
+type WriteChunk = (chunk: unknown, encoding: BufferEncoding, done: (error?: Error | null) => void) => void
+
+/** What differs between a connection of HTTP/1 and a stream of HTTP/2. */
+interface Transport {
+  isOpen(): boolean
+  /** Whether the response's headers are final. */
+  hasResponse(): boolean
+  /** Absent for HTTP/2, which express-session does not support. Fastify reports a failed save itself. */
+  readonly replacing?: {
+    /** Whether no byte of the response has been passed on. */
+    isPossible(): boolean
+    /** Writes a last chunk, in case the response has written none, and ends the output. */
+    end(): void
+  }
+  /** An output that has ended emits this when all of it has left. */
+  readonly sentEvent: 'finish' | 'close'
+}
+
 export class HeldOutput {
   readonly #output: Duplex
-  readonly #isOpen: () => boolean
-  readonly #hasResponse: () => boolean
-  readonly #sentEvent: 'finish' | 'close'
+  readonly #transport: Transport
   readonly #writes = new Set<Promise<unknown>>()
   readonly #heldSends = new Set<Promise<unknown>>()
   #heldSinceMs = 0
   #lingersUntilMs = 0
   #draining: Promise<void> | null = null
+  /** Once a 503 is `due`, it leaves in place of the next chunk. The chunks after it are dropped. */
+  #replacement: 'due' | 'sent' | null = null
 
-  /** `hasResponse` holds once the headers are final. An output that has ended emits `sentEvent` when all of it has left. */
-  constructor(output: Duplex, isOpen: () => boolean, hasResponse: () => boolean, sentEvent: 'finish' | 'close') {
+  constructor(output: Duplex, transport: Transport) {
     this.#output = output
-    this.#isOpen = isOpen
-    this.#hasResponse = hasResponse
-    this.#sentEvent = sentEvent
-    output._write = this.delayed(output._write.bind(output))
-    if (output._writev) output._writev = this.delayed(output._writev.bind(output))
+    this.#transport = transport
+    const [write, writev] = [output._write.bind(output), output._writev?.bind(output)]
+    output._write = this.delayed((chunk: unknown, encoding, done) =>
+      this.#replacement === null ? write(chunk, encoding, done) : this.#sendReplacement(write, done),
+    )
+    if (writev === undefined) return
+    output._writev = this.delayed((chunks, done) =>
+      this.#replacement === null ? writev(chunks, done) : this.#sendReplacement(write, done),
+    )
   }
 
   get isHolding(): boolean {
@@ -49,16 +72,30 @@ export class HeldOutput {
    * express-session sends a response without a body only when its write has ended. Corked bytes would not have left.
    */
   get isBehind(): boolean {
-    if (!this.#isOpen()) return false
+    if (!this.#transport.isOpen()) return false
     const isCatchingUp = this.#output.writableLength > 0 && performance.now() < this.#lingersUntilMs
-    const isWaiting = this.#output.writableCorked === 0 && this.#hasResponse() ? this.isHolding : this.#heldSends.size > 0
+    const isWaiting = this.#output.writableCorked === 0 && this.#transport.hasResponse() ? this.isHolding : this.#heldSends.size > 0
     return isWaiting || this.#draining !== null || isCatchingUp
   }
 
-  holdUntil(write: Promise<unknown>): void {
+  /** With `replacesIfFailed`, a response that was made before the failure is replaced. A later one may have been made in view of it. */
+  holdUntil(write: Promise<unknown>, replacesIfFailed: boolean): void {
+    const transport = this.#transport
+    const mayReplace = replacesIfFailed && transport.replacing?.isPossible() === true
     const end = (): void => void this.#writes.delete(write)
     this.#writes.add(write)
-    write.then(end, end)
+    write.then(end, () => {
+      end()
+      if (!mayReplace || this.#replacement !== null || !transport.isOpen() || !transport.hasResponse()) return
+      this.#replacement = 'due'
+      transport.replacing?.end()
+    })
+  }
+
+  #sendReplacement(write: WriteChunk, done: Parameters<WriteChunk>[2]): void {
+    if (this.#replacement === 'sent') return done()
+    this.#replacement = 'sent'
+    write(UNAVAILABLE, 'latin1', done)
   }
 
   /** Makes each call of `send` wait for the writes and the sends that are pending then. Later writes do not hold it up. */
@@ -108,11 +145,12 @@ export class HeldOutput {
 
   async #flush(write: Method): Promise<void> {
     const output = this.#output
-    if (!this.#isOpen() || output.errored || (this.#sentEvent === 'finish' && output.writableLength === 0)) return
+    const { sentEvent } = this.#transport
+    if (!this.#transport.isOpen() || output.errored || (sentEvent === 'finish' && output.writableLength === 0)) return
     let timer: NodeJS.Timeout | undefined
     await new Promise((resolve) => {
       timer = setTimeout(resolve, Math.max(1, this.#lingersUntilMs - performance.now()))
-      if (output.writableEnded) output.once(this.#sentEvent, resolve)
+      if (output.writableEnded) output.once(sentEvent, resolve)
       else write('', resolve)
     })
     clearTimeout(timer)
@@ -130,11 +168,34 @@ function delayEnding<Name extends string>(target: Record<Name, unknown>, name: N
   }
 }
 
-export function heldConnection(
-  socket: Socket & { readonly _parent?: Socket | null; readonly _httpMessage?: ServerResponse | null },
-): HeldOutput {
-  const isOpen = (): boolean => !socket.destroyed && socket._parent?.destroyed !== true
-  const held = new HeldOutput(socket, isOpen, () => socket._httpMessage?.headersSent === true, 'finish')
+interface HttpSocket extends Socket {
+  readonly _parent?: Socket | null
+  readonly _httpMessage?: (ServerResponse & { readonly _header?: string | null; readonly _headerSent?: boolean }) | null
+  readonly writableBuffer?: readonly { readonly chunk: unknown }[]
+}
+
+/** Node.js corks the socket at a response's first write, so the headers may still be in its buffer. */
+function isUnsent({ _httpMessage: response, writableBuffer }: HttpSocket): boolean {
+  if (!response) return false
+  const chunk = writableBuffer?.[0]?.chunk
+  return response._headerSent !== true || (typeof chunk === 'string' && chunk.startsWith(String(response._header)))
+}
+
+export function heldConnection(socket: HttpSocket): HeldOutput {
+  const held = new HeldOutput(socket, {
+    isOpen: () => !socket.destroyed && socket._parent?.destroyed !== true,
+    hasResponse: () => socket._httpMessage?.headersSent === true,
+    replacing: {
+      isPossible: () => isUnsent(socket),
+      end() {
+        // For the application's access log.
+        if (socket._httpMessage) socket._httpMessage.statusCode = 503
+        if (socket.writable) socket.write(UNAVAILABLE)
+        socket.destroySoon()
+      },
+    },
+    sentEvent: 'finish',
+  })
   delayEnding(socket, 'destroy', [held])
   // With TLS, a server's `connection` event gives the application this TCP socket.
   if (socket._parent) delayEnding(socket._parent, 'destroy', [held])
@@ -147,7 +208,7 @@ const streamsOfConnections = new WeakMap<object, Set<HeldOutput>>()
 export function heldStream(stream: ServerHttp2Stream): HeldOutput {
   const { session: connection } = stream
   const isOpen = (): boolean => !stream.destroyed && !stream.closed && connection?.destroyed === false
-  const held = new HeldOutput(stream, isOpen, () => stream.headersSent, 'close')
+  const held = new HeldOutput(stream, { isOpen, hasResponse: () => stream.headersSent, sentEvent: 'close' })
   const respond = stream.respond.bind(stream)
   const respondLater = held.delayed((...given: Parameters<typeof respond>) => {
     Reflect.deleteProperty(stream, 'headersSent')

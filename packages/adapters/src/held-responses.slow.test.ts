@@ -140,7 +140,7 @@ describe('Express', () => {
     const store = await openStore()
     const url = await expressSite(store, (request, response) => [request.session.destroy(ignore), response.send('sent')])
     await store.close()
-    expect(await (await fetch(`${url}/act`)).text()).toBe('sent')
+    expect((await fetch(`${url}/act`)).status).toBe(503)
   })
 })
 

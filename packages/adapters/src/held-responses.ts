@@ -3,7 +3,8 @@
  * another instance, and the session libraries do not always wait for their store.
  *
  * Ann posts her password to instance A, which starts to write `sessions/ann` and responds with a redirect to `/account`. If the headers
- * left at once, instance B could get that request first, and find no session. So A holds them until the write has ended.
+ * left at once, instance B could get that request first, and find no session. So A holds them until the write has ended. If it fails, she
+ * gets a 503 in place of the redirect. Cutting the connection instead would make her browser repeat the POST.
  */
 import { subscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -15,6 +16,9 @@ import { hiddenField } from './hidden-field.js'
 
 type HeldRequest = IncomingMessage & { readonly upgrade?: boolean; readonly stream?: ServerHttp2Stream }
 
+/** What becomes of a response that was made before the write failed: it is sent as it is, or a 503 replaces it. */
+export type IfFailed = 'send' | 'replace'
+
 const heldOutputs = new WeakMap<Duplex, HeldOutput>()
 /** Arrays, because the tables that a busy Set discards keep its former members alive (see NumberMap). */
 const openResponses = new Map<Duplex, ServerResponse[]>()
@@ -22,17 +26,22 @@ const responsesOfRequests = hiddenField<IncomingMessage, ServerResponse>()
 const trackedServers = new WeakSet<Server>()
 let isTracking = false
 
-function hold<Output extends Duplex>(output: Output, create: (output: Output) => HeldOutput, write: Promise<unknown>): void {
+function hold<Output extends Duplex>(
+  output: Output,
+  create: (output: Output) => HeldOutput,
+  write: Promise<unknown>,
+  ifFailed: IfFailed,
+): void {
   const held = heldOutputs.get(output) ?? create(output)
   heldOutputs.set(output, held)
-  held.holdUntil(write)
+  held.holdUntil(write, ifFailed === 'replace')
 }
 
 /** Sends nothing more of the response until `write` has ended. Leaves WebSockets and requests without a connection alone. */
-export function holdResponse(request: HeldRequest | undefined, write: Promise<unknown>): void {
-  if (request?.httpVersionMajor === 2 && typeof request.stream?.respond === 'function') hold(request.stream, heldStream, write)
+export function holdResponse(request: HeldRequest | undefined, write: Promise<unknown>, ifFailed: IfFailed = 'send'): void {
+  if (request?.httpVersionMajor === 2 && typeof request.stream?.respond === 'function') hold(request.stream, heldStream, write, ifFailed)
   else if (request?.httpVersionMajor === 1 && request.upgrade !== true && request.socket instanceof Socket)
-    hold(request.socket, heldConnection, write)
+    hold(request.socket, heldConnection, write, ifFailed)
 }
 
 function track(output: Duplex, response: ServerResponse): void {
@@ -64,8 +73,9 @@ export function trackResponses(): void {
 }
 
 /** Like `holdResponse`, for each open response that `matches`. */
-export function holdResponses(matches: (response: ServerResponse) => boolean, write: Promise<unknown>): void {
-  for (const responses of openResponses.values()) for (const response of responses) if (matches(response)) holdResponse(response.req, write)
+export function holdResponses(matches: (response: ServerResponse) => boolean, write: Promise<unknown>, ifFailed?: IfFailed): void {
+  for (const responses of openResponses.values())
+    for (const response of responses) if (matches(response)) holdResponse(response.req, write, ifFailed)
 }
 
 /** Returns undefined for a WebSocket, and for a request that has no connection. */

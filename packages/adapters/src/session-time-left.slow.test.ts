@@ -26,7 +26,7 @@ it('renews a session by the time left that a batched get reports', async () => {
   const [leaseInfo, transaction] = [vi.spyOn(store, 'leaseInfo'), vi.spyOn(store, 'transaction')]
   const renewals = []
   for (let request = 0; request < 6; request++) {
-    await cluster.clock.advanceAsync(2000)
+    await cluster.clock.advanceAsync(300)
     await visit()
     renewals.push(transaction.mock.calls.length)
   }

@@ -140,15 +140,15 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
 
 describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (library) => {
   it.each([
-    { cookie: { maxAge: HOUR_MS }, lifetimeMs: HOUR_MS, slackMs: 36_000 },
-    { cookie: { maxAge: 30 * DAY_MS }, lifetimeMs: 30 * DAY_MS, slackMs: MINUTE_MS },
-    { cookie: {}, lifetimeMs: DAY_MS, slackMs: MINUTE_MS },
+    { cookie: { maxAge: HOUR_MS }, lifetimeMs: HOUR_MS, slackMs: 1000 },
+    { cookie: { maxAge: 30 * DAY_MS }, lifetimeMs: 30 * DAY_MS, slackMs: 1000 },
+    { cookie: {}, lifetimeMs: DAY_MS, slackMs: 1000 },
   ])('writes an unchanged session only when its slack is used up, with $cookie', async ({ lifetimeMs, slackMs, ...setup }) => {
     const site = await siteOf({ library, ...setup })
     await site.logIn()
     const entries = []
     for (let request = 0; request < 10; request++) {
-      await site.pass(slackMs / 6)
+      await site.pass(Math.ceil(slackMs / 6))
       entries.push(await site.entriesOf(async () => expect(await site.visit()).toBe('ann')))
       expect(await site.leftMs()).toBeGreaterThanOrEqual(lifetimeMs)
       expect(await site.leftMs()).toBeLessThanOrEqual(lifetimeMs + slackMs)
@@ -170,11 +170,11 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
   it('keeps a session for its whole lifetime after a request that wrote nothing', async () => {
     const site = await siteOf({ library })
     await site.logIn()
-    await site.pass(25_000)
+    await site.pass(700)
     expect(await site.entriesOf(site.visit)).toBe(0)
     await site.pass(HOUR_MS - 1)
     expect(await site.visit()).toBe('ann')
-    await site.pass(1.01 * HOUR_MS)
+    await site.pass(HOUR_MS + 1000)
     expect(await site.visit()).toBe('nobody')
   })
 
@@ -210,11 +210,35 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     expect(await site.visit()).toBe('nobody')
   })
 
-  it('keeps a session that such a request changes', async () => {
+  it('only Fastify keeps a session that such a request changes', async () => {
     const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
     await site.logIn()
     await site.pass(58_000)
     await site.visit((session) => site.wait(5000).then(() => (session.user = 'bob')))
+    expect(await site.visit()).toBe(library === 'Fastify' ? 'bob' : 'nobody')
+  })
+
+  it.each<[string, Action]>([
+    ['changes', (session) => (session.user = 'bob')],
+    ['saves', (session) => call(session, 'save')],
+    ['changes and saves', (session) => call(Object.assign(session, { user: 'bob' }), 'save')],
+  ])('undoes no logout in a request that %s its session', async (_, act) => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    const found = await site.visit(async (session, request) => {
+      await site.visit((other) => call(other, 'destroy'))
+      await act(session, request)
+    })
+    expect({ found, leftMs: await site.leftMs(), next: await site.visit() }).toEqual({ found: 'ann', leftMs: 0, next: 'nobody' })
+    await site.logIn('cy')
+    expect(await site.visit()).toBe('cy')
+  })
+
+  it('stores a change to a session whose key has no TTL', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    for (const { key, value } of (await site.store.range({ prefix: 'sessions/' })).entries) await site.store.put(key, value)
+    await site.visit((session) => call(Object.assign(session, { user: 'bob' }), 'save'))
     expect(await site.visit()).toBe('bob')
   })
 
@@ -251,7 +275,8 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     const site = await siteOf({ library })
     await site.logIn()
     await site.visit((session) => (session.cookie.maxAge = maxAge))
-    expect((await site.leftMs()) / maxAge).toBeCloseTo(1.005, 2)
+    expect(await site.leftMs()).toBeGreaterThanOrEqual(maxAge)
+    expect(await site.leftMs()).toBeLessThanOrEqual(maxAge + 1000)
   })
 
   it('with exactExpiry, renews in every request', async () => {
@@ -310,11 +335,13 @@ it('never moves the date of a Fastify cookie that has no maxAge', async () => {
   expect([entry?.text().includes('balsa'), await site.leftMs()]).toEqual([false, expires.getTime() - Date.now()])
 })
 
-it('writes a plain object that the application stores, even if it is what was read', async () => {
+it('stores nothing that was read before a logout, unless the application has made a copy', async () => {
   const sessions = new FastifySessionStore(await openStore())
   await sessions.set('id', { cookie: {} })
   const read = (await sessions.get('id')) ?? {}
   await Promise.all([sessions.destroy('id'), sessions.set('id', read)])
+  expect(await sessions.get('id')).toBeNull()
+  await sessions.set('id', { ...read })
   expect(await sessions.get('id')).toEqual({ cookie: {} })
 })
 
@@ -332,7 +359,7 @@ it.each([false, true])('fails the save of an unchanged Fastify session only if t
 })
 
 it('does not write an unchanged session in the form of @fastify/session 6', async () => {
-  const store = await openStore()
+  const { store } = await siteOf({ library: 'Fastify' })
   const sessions = new FastifySessionStore(store)
   const dated = (read: object | null | undefined, ms: number) => {
     const expires = new Date(Date.now() + ms)
@@ -341,7 +368,7 @@ it('does not write an unchanged session in the form of @fastify/session 6', asyn
   await sessions.set('id', dated(null, DAY_MS))
   const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
   const filename = '/app/node_modules/@fastify/session/lib/fastifySession.js'
-  await runInThisContext('(store, session) => store.set("id", session)', { filename })(sessions, dated(read, DAY_MS + 1000))
+  await runInThisContext('(store, session) => store.set("id", session)', { filename })(sessions, dated(read, DAY_MS + 100))
   expect((await store.get('sessions/id'))?.version).toBe(1)
 })
 
@@ -393,8 +420,13 @@ describe.each(['Express', 'Express with resave'] as const)('%s, when a session h
     return site.visit()
   }
 
-  it('keeps it if the application touches and saves it', async () => {
-    expect(await userAfter((_, { session }) => new Promise((done) => [session.touch(), session.save(done)]))).toBe('ann')
+  it('leaves it ended, even if the application touches and saves it', async () => {
+    expect(await userAfter((_, { session }) => new Promise((done) => [session.touch(), session.save(done)]))).toBe('nobody')
+  })
+
+  it('stores the session that replaces it', async () => {
+    const logIn = (request: express.Request): unknown => Object.assign(request.session, { user: 'bob' })
+    expect(await userAfter((_, request) => new Promise((done) => request.session.regenerate(() => done(logIn(request)))))).toBe('bob')
   })
 
   it.each<[string, Parameters<typeof userAfter>[0]]>([
@@ -406,15 +438,28 @@ describe.each(['Express', 'Express with resave'] as const)('%s, when a session h
   })
 })
 
+it.each(['Express', 'Express with resave'] as const)('%s keeps a session that a slow upload renews at its start', async (library) => {
+  const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
+  await site.logIn()
+  await site.pass(58_000)
+  await site.visit(async (session) => {
+    ;(session as unknown as express.Request['session']).touch()
+    await call(session, 'save')
+    await site.wait(30_000)
+    session.user = 'bob'
+  })
+  expect(await site.visit()).toBe('bob')
+})
+
 it.each([
-  { changeMs: -1, outcome: 'nobody' },
-  { changeMs: 1, outcome: 'nobody' },
+  { changeMs: -1, outcome: 'bob' },
+  { changeMs: 1, outcome: 'bob' },
   { changeMs: 5000, outcome: 'ann' },
 ])('with resave, a lifetime that is off by $changeMs ms counts as a change only if that is no drift', async ({ changeMs, outcome }) => {
   const site = await siteOf({ library: 'Express with resave' })
   await site.logIn()
   await site.visit(async (session) => {
-    await site.visit((other) => call(other, 'destroy'))
+    await site.logIn('bob')
     Object.assign(session.cookie, { originalMaxAge: HOUR_MS + changeMs })
   })
   expect(await site.visit()).toBe(outcome)
@@ -439,7 +484,7 @@ it('adds no further slack to a copy of a Fastify session', async () => {
   expect(await site.leftMs()).toBe(leftMs)
 })
 
-it('undoes no logout if the Fastify plugin is in an unknown file, and writes a save after the response', async () => {
+it('undoes no change if the Fastify plugin is in an unknown file, and writes a save after the response', async () => {
   const sessions = new FastifySessionStore(await openStore())
   await sessions.set('id', { cookie: {} })
   const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
@@ -448,9 +493,10 @@ it('undoes no logout if the Fastify plugin is in an unknown file, and writes a s
     Object.assign(session, { [Symbol('request')]: { raw } })
     void session.save().then(() => response.end())
   })
-  await sessions.destroy('id')
+  const changed = { cookie: {}, user: 'bob' }
+  await sessions.set('id', changed)
   await fetch(await listen(server))
-  expect(await sessions.get('id')).toBeNull()
+  expect(await sessions.get('id')).toEqual(changed)
   await session.save()
   expect(await sessions.get('id')).toEqual({ cookie: {} })
 })

@@ -59,7 +59,7 @@ async function checkSessions(visit) {
   for (let round = 0; round < 20; round++) {
     await visit('/login')
     assert.equal(await (await visit('/user')).text(), 'ann')
-    assert.deepEqual(await minutesLeft('sessions/', (10 * MINUTE_MS) / 100), new Set([10]))
+    assert.deepEqual(await minutesLeft('sessions/', 1000), new Set([10]))
     const before = await lastWrite()
     await visit('/user')
     skipped += Number((await lastWrite()) === before)

@@ -2,7 +2,7 @@
 
 export const MINUTE_MS = 60_000
 const STEPS = 14
-/** These pauses end far from any expiry. The short one is within the slack. */
+/** These pauses end far from any expiry. */
 const PAUSES_MS = [10_000, 70 * MINUTE_MS, 70 * MINUTE_MS, 140 * MINUTE_MS]
 const MAX_AGES_MS = [195 * MINUTE_MS, 405 * MINUTE_MS]
 const ACTIONS = ['read', 'change', 'change', 'save', 'touch', 'reload', 'regenerate', 'destroy', 'maxAge', 'keep', 'keep', 'slow', 'overlap']

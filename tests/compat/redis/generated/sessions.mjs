@@ -123,13 +123,12 @@ class SessionSite {
 
   async request({ instance, actions, ending }) {
     const leaving = new AbortController()
-    let results, ended
+    let results
     const handled = new Promise((resolve) => {
       this.#handlers.push(async (request, response) => {
         const closed = once(response.raw ?? response, 'close')
         try {
           results = await this.#act(request, actions)
-          ended = Object.assign(request, { isEnding: true })
           await ENDINGS[ending](response, leaving, this)
         } finally {
           resolve(closed)
@@ -139,7 +138,6 @@ class SessionSite {
     const response = await send(this.#servers[instance], '/', { headers: { cookie: this.#cookie }, signal: leaving.signal })
     await handled
     await this.#calls.ended()
-    if (ended) ended.isEnding = false
     const cookie = response?.headers['set-cookie']?.at(-1)
     this.#cookie = cookie?.split(';')[0] ?? this.#cookie
     // An error page has a stack trace. After a late error, Redis sends the last byte only if it wins a race.
@@ -221,9 +219,9 @@ function* differencesOf(ours, theirs, tolerances, path = []) {
 }
 
 /** Returns the first difference that is not allowed, or null. `realMs` is the time that has really passed in Valkey. */
-export function compareSessions(plan, ours, theirs, realMs) {
+export function compareSessions(plan, ours, theirs, realMs, maxSlackMs = 1000) {
   // DIFFERENCES.slack and DIFFERENCES.storedDate.
-  const slackMs = plan.storeOptions.exactExpiry ? 0 : MINUTE_MS
+  const slackMs = plan.storeOptions.exactExpiry ? 0 : maxSlackMs
   const tolerances = { expires: slackMs, maxAge: slackMs, leftMs: slackMs + realMs }
   for (const step of plan.steps.keys()) {
     const [difference] = differencesOf(ours[step], theirs[step], tolerances)

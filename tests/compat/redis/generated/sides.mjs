@@ -119,21 +119,20 @@ function keepingExpiry(sessions) {
   })
 }
 
-/** Applies DIFFERENCES.staysEnded: the library's own save of an unchanged session needs its key. A site sets `isEnding` for that save. */
+/** Applies DIFFERENCES.staysEnded: a session that was read or stored before is stored only while its key exists. */
 function stayingEnded(sessions) {
-  const [set, createSession, known] = [sessions.set.bind(sessions), sessions.createSession.bind(sessions), new WeakMap()]
-  const contentOf = (session) => JSON.stringify({ ...session, cookie: session.cookie.originalMaxAge })
+  const [get, set, storedIds] = [sessions.get.bind(sessions), sessions.set.bind(sessions), new WeakMap()]
+  // The libraries copy this property into their session. JSON leaves it out.
+  const marked = (session, id) => session && Object.assign(session, { readAs: { id, toJSON: () => undefined } })
   return Object.assign(sessions, {
-    createSession(request, stored) {
-      const session = createSession(request, stored)
-      known.set(session, contentOf(session))
-      return session
-    },
+    get: (id, done) => (done ? get(id, (error, session) => done(error, marked(session, id))) : get(id)),
     set(id, session, done) {
-      const isRenewal = session.req?.isEnding && known.get(session) === contentOf(session)
-      known.set(session, contentOf(session))
-      if (!isRenewal) return set(id, session, done)
-      return sessions.client.exists(`sess:${id}`).then((exists) => (exists ? set(id, session, done) : done(null)))
+      const hasBeenStored = session.readAs?.id === id || storedIds.get(session) === id
+      storedIds.set(session, id)
+      if (!hasBeenStored) return set(id, session, done)
+      // Write at once, because the session may change later. Take the write back if the key was missing.
+      const checked = [sessions.client.exists(`sess:${id}`), new Promise((resolve) => set(id, session, resolve))]
+      return Promise.all(checked).then(([count, error]) => (count === 1 ? done(error) : sessions.destroy(id, done)))
     },
   })
 }
@@ -159,7 +158,7 @@ export async function redisSide(load, endpoint) {
   return {
     isQuick: true,
     expressSessions: ({ disableTouch }) => stayingEnded(keepingExpiry(new RedisStore({ client, disableTouch }))),
-    fastifySessions: () => withCompareAndSet(new RedisStore({ client })),
+    fastifySessions: () => withCompareAndSet(stayingEnded(new RedisStore({ client }))),
     expressLimits: () => new (load('rate-limit-redis').RedisStore)({ sendCommand: (...command) => client.sendCommand(command) }),
     fastifyLimits: () => ({ redis: ioredis }),
     sessionLeftMs: (id) => client.pTTL(`sess:${id}`),
