@@ -22,12 +22,15 @@ describe.each([
   ['connect', (options: object) => connect({ ...options, endpoints: cluster.endpoints })],
 ])('a put passes one that waits for a busy key on %s', (_name, open: (options: object) => Promise<Store>) => {
   it.each([
-    [{}, true],
-    [{ strictOrder: true }, false],
-  ])('with %j: %s', async (options, passes) => {
+    { options: {}, isLater: false, passes: false },
+    { options: {}, isLater: true, passes: true },
+    { options: { strictOrder: true }, isLater: true, passes: false },
+  ])('with $options, from a later run of code: $isLater', async ({ options, isLater, passes }) => {
     const store = await open({ ...options, deadlineMs })
     const updates = Array.from({ length: 8 }, () => store.update('busy', (entry) => `${entry?.version}`))
-    const [first, second] = await Promise.all([store.put('busy', ''), store.put('other', ''), ...updates])
+    const waiting = store.put('busy', '')
+    if (isLater) await Promise.resolve()
+    const [first, second] = await Promise.all([waiting, store.put('other', ''), ...updates])
     await store.close()
     expect(second.revision < first.revision).toBe(passes)
   })
@@ -38,7 +41,7 @@ describe.each([
   ['openStore', () => openStore({ dataDir, deadlineMs })],
   ['connect', () => connect({ endpoints: cluster.endpoints, deadlineMs })],
   ['connect over the etcd API', () => connect({ endpoints: cluster.endpoints, protocol: 'etcd', deadlineMs })],
-])('%s', (_name, open: () => Promise<Store>) => {
+])('%s', (name, open: () => Promise<Store>) => {
   let store: Store
   beforeAll(async () => void (store = await open()))
   afterAll(() => store.close())
@@ -46,7 +49,7 @@ describe.each([
 
   it(`random calls that are not awaited have the results of a plain map (BALSA_SEED=${seed})`, async () => {
     const run = { store: store.namespace('app/'), random: new SeededRandom(seed), series: 25, disturb: () => setImmediate() }
-    await expect(checkCallOrder(run)).resolves.toBeUndefined()
+    await expect(checkCallOrder({ ...run, ordersKeys: !name.includes('etcd') })).resolves.toBeUndefined()
   })
 
   it.each(['returns at once', 'waits'])('"queued, running, done" ends as done if the function %s', async (kind) => {

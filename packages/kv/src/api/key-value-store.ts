@@ -35,7 +35,8 @@ import type {
  *
  * A write is applied exactly once despite retries, and resolves when a majority has it on disk. One store's calls on a key take
  * effect in call order, so a read sees the store's earlier writes, awaited or not. Except over the etcd API, plain writes also keep
- * their order across keys, until one is stuck behind the updates of a busy key. With `strictOrder`, they keep it then too.
+ * their order across keys, until one is stuck behind the updates of a busy key. Even then, the writes of one synchronous run of code
+ * keep it, and with `strictOrder` all do.
  *
  * Calls reject with a BalsaError. Its `family` is `refused` if the call had no effect, and `unknown` if a write may have been applied.
  * Any call can reject with INVALID, TOO_LARGE, OVERLOADED, DEADLINE, ABORTED, STOPPED, CLUSTER_MISMATCH, UNAUTHENTICATED or

@@ -13,7 +13,7 @@ export interface SessionStoreOptions {
   readonly lockLedger?: LockLedger | undefined
   /** The default time limit of a call. Default 10,000 ms. */
   readonly deadlineMs?: number
-  /** Keeps the order of writes across keys even while one waits for a busy key, which then delays all later writes. Default false. */
+  /** A write that waits for a busy key delays all later writes, and not only those of its synchronous run. Default false. */
   readonly strictOrder?: boolean
   /** A call that gets no response for this long tries another member. Default: never. */
   readonly attemptTimeoutMs?: number

@@ -17,7 +17,8 @@
  * write fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
  *
  * Ann's update can lose to other processes until its deadline. Bob's put is then stuck (stuck-writes.ts), and is *set aside* unless the
- * order is strict. Later writes wait for it only if they share a key with it, so Cy's goes out.
+ * order is strict. Later writes wait for it only if they share a key or a synchronous run of code with it. So Cy's goes out if it comes
+ * from another request, and is set aside too if Bob's code has made it right after his own.
  *
  * A call waits only for earlier calls, so they cannot deadlock. But an update's function may await a later call. Reads and writes therefore
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
@@ -65,6 +66,8 @@ export class CallOrder {
   readonly #dueRechecks = new Set<ReadonlySet<Ticket>>()
   #isSearchDue = false
   #lastId = 0
+  #run = 1
+  #isRunEnding = false
   #size = 0
 
   constructor(clock: Clock, keepsOrder: boolean, { checksDependencies = () => false, passing }: OrderOptions = {}) {
@@ -83,7 +86,7 @@ export class CallOrder {
 
   /** Takes a ticket. Its turn has come unless it has a blocker. The owner of a write calls `sent`, and every owner calls `leave`. */
   enter(kind: CallKind, footprint: () => Footprint): Ticket {
-    const ticket = new Ticket(++this.#lastId, kind, footprint)
+    const ticket = new Ticket(++this.#lastId, kind, footprint, this.#run)
     if (kind === 'write' && this.keepsOrder) this.unsent.add(ticket)
     this.#park(ticket)
     const ahead = kind === 'update' ? this.updates.before(ticket)[0] : this.keepsOrder ? null : ticket.blocker
@@ -207,7 +210,18 @@ export class CallOrder {
 
   #held(write: Ticket): void {
     this.#revocations?.add(write)
+    this.#endRunSoon()
     this.#findStuckSoon()
+  }
+
+  /** A microtask cannot begin before the running code has returned. Those that are queued already count as part of the run. */
+  #endRunSoon(): void {
+    if (this.#isRunEnding || this.#stuck === null) return
+    this.#isRunEnding = true
+    void Promise.resolve().then(() => {
+      this.#isRunEnding = false
+      this.#run += 1
+    })
   }
 
   #isStuck(write: Ticket): boolean {
@@ -306,8 +320,8 @@ export class CallOrder {
     const queued = unsent.queuedBefore(write)
     const previous = queued ?? unsent.asideBefore(write)
     if (previous?.isLinkable !== true) return previous
-    // That write follows the earlier ones on the keys that it changes.
-    return unsent.hasAside ? unsent.asideBefore(write, apartFrom(write.footprint, previous.footprint)) : undefined
+    // That write follows the earlier ones of its run, and those on the keys that it changes.
+    return unsent.hasAside ? unsent.asideOnKeys(write, apartFrom(write.footprint, previous.footprint)) : undefined
   }
 
   #unlinkableUpdate(write: Ticket): Ticket | undefined {

@@ -11,6 +11,9 @@ const WAITED = BUSY_MS / ROUND_TRIP_MS
 
 const add = (text: string) => (entry: KeyValue | null) => `${entry?.text() ?? ''}${text}`
 
+/** Ends the synchronous run of code, so that the next call stands for another request's. */
+const nextRun = (): Promise<void> => Promise.resolve()
+
 async function setup(options = {}) {
   const stores = await rivalStores(options)
   const { clock, rival } = stores
@@ -34,12 +37,14 @@ describe('while an update keeps losing', () => {
     contend('k')
     void store.update('k', add('a'))
     void store.append('k', 'b')
+    await nextRun()
     expect(
       await longest(store.put('j', ''), store.lock('printer'), store.queue('q').add(1), store.revokeLease(id), store.get('i')),
     ).toBeLessThan(8)
     for (const letter of 'cdefg') {
       await clock.advanceAsync(100)
       void store.append('k', letter)
+      await nextRun()
       expect(await longest(store.put('j', ''))).toBeCloseTo(1)
     }
     expect(await text('k')).toBe('abcdefg')
@@ -48,8 +53,30 @@ describe('while an update keeps losing', () => {
   it('nothing passes them with strictOrder', async () => {
     const { store, clock, contend } = await setup({ strictOrder: true })
     contend('k')
-    const [, first, second] = await clock.settled(Promise.all([store.update('k', add('a')), store.put('k', ''), store.put('j', '')]))
+    const calls = [store.update('k', add('a')), store.put('k', ''), nextRun().then(() => store.put('j', ''))] as const
+    const [, first, second] = await clock.settled(Promise.all(calls))
     expect(first.revision).toBeLessThan(second.revision)
+  })
+
+  it('the writes of one synchronous run keep their order, and hold up no later write to another key', async () => {
+    const { store, clock, contend, longest } = await setup()
+    contend('k')
+    void store.update('k', add('a'))
+    const run = Promise.all(['k', 'x', 'y'].map((key) => store.put(key, '')))
+    await nextRun()
+    expect(await longest(store.put('j', ''))).toBeLessThan(8)
+    const revisions = (await clock.settled(run)).map(({ revision }) => revision)
+    expect(revisions).toEqual(revisions.toSorted((a, b) => a - b))
+  })
+
+  it('a write still waits for its run when the write between them has timed out', async () => {
+    const { store, clock, contend } = await setup()
+    contend('k')
+    void store.update('k', add('a'))
+    const calls = [store.put('k', ''), store.put('x', '', { deadlineMs: 200 }).catch(() => null), store.put('y', '')] as const
+    const [first, between, last] = await clock.settled(Promise.all(calls))
+    expect(between).toBeNull()
+    expect(first.revision).toBeLessThan(last.revision)
   })
 
   it('the other keys of a stuck transaction keep their order, and hold up no third key', async () => {
@@ -60,6 +87,7 @@ describe('while an update keeps losing', () => {
     void store.append('x', 'c')
     void store.updateMany(['x', 'y'], (entries) => entries.map(add('d')))
     void store.append('y', 'e')
+    await nextRun()
     expect(await longest(store.put('j', ''))).toBeLessThan(8)
     expect([await text('k'), await text('x'), await text('y')]).toEqual(['ab', 'bcd', 'de'])
   })
@@ -70,6 +98,7 @@ describe('while an update keeps losing', () => {
     contend('j', 100)
     const pair = (key: string) => Promise.all([store.update(key, add('a')), store.append(key, 'b')])
     void pair('k')
+    await nextRun()
     expect(await longest(pair('j'))).toBeLessThan(WAITED / 2)
   })
 
@@ -82,6 +111,7 @@ describe('while an update keeps losing', () => {
     void store.transaction({ compare: [{ key: 'k', is: '>', version: 0 }], success: [{ type: 'put', key: 'late', value: 'old', lease }] })
     void store.revokeLease(lease)
     for (const key of ['leased', 'late']) void store.append(key, 'new')
+    await nextRun()
     expect(await longest(store.put('j', ''), store.get('i'))).toBeLessThan(8)
     expect([await text('leased'), await text('late'), (await updated)?.lease]).toEqual(['new', 'new', lease])
   })
@@ -121,7 +151,7 @@ it.each([
 ])('behind %i updates that take a round each, a write is passed: %s', async (count, isPassed) => {
   const { store, clock } = await setup()
   for (let at = 0; at < count; at++) void store.update('k', (entry) => `${entry?.version}`)
-  const [first, second] = await clock.settled(Promise.all([store.put('k', ''), store.put('j', '')]))
+  const [first, second] = await clock.settled(Promise.all([store.put('k', ''), nextRun().then(() => store.put('j', ''))]))
   expect(second.revision < first.revision).toBe(isPassed)
 })
 
@@ -132,7 +162,8 @@ it('an outage lets nothing pass, even if updates time out in it and others only 
     void store.update('k', (entry) => `${entry?.version}`, { deadlineMs: 300 * at }).catch(() => undefined)
     void sleep(100 * at).then(() => store.update('other', () => undefined))
   }
-  const [, first, second] = await clock.settled(Promise.all([store.update('k', add('a')), store.put('k', ''), store.put('j', '')]))
+  const calls = [store.update('k', add('a')), store.put('k', ''), nextRun().then(() => store.put('j', ''))] as const
+  const [, first, second] = await clock.settled(Promise.all(calls))
   expect(first.revision).toBeLessThan(second.revision)
 })
 

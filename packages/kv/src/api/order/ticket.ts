@@ -32,6 +32,8 @@ interface HeldWrite {
 export class Ticket {
   readonly id: number
   readonly kind: CallKind
+  /** Numbers the synchronous run of code that made a write. Only writes that have had to wait are told apart by it. */
+  readonly run: number
   #phase: Phase = 'ready'
   #footprint: Footprint | (() => Footprint)
   #blocker: Ticket | null = null
@@ -43,8 +45,9 @@ export class Ticket {
   #link: ChainLink | null = null
   #listeners: (() => void)[] | null = null
 
-  constructor(id: number, kind: CallKind, footprint: () => Footprint) {
+  constructor(id: number, kind: CallKind, footprint: () => Footprint, run = 0) {
     this.id = id
+    this.run = run
     this.kind = kind
     this.#footprint = footprint
   }

@@ -2,8 +2,8 @@
  * The plain writes that later ones could still overtake: those that are held, and those that were sent early.
  *
  * They wait in one *queue*, whatever their keys. While Bob's `put('a')` waits for an update, Cy's `put('b')` and Di's `put('a')` wait
- * behind it. The first write can be *set aside*, and then holds up only the writes that share a key with it: Cy's goes out, and Di's still
- * waits.
+ * behind it. The first write can be *set aside*, and then holds up only the writes that share a key or a synchronous run of code
+ * with it: Cy's goes out, and Di's still waits.
  */
 import { invariant } from '@balsa/raft/internal'
 import type { Footprint } from './footprint.js'
@@ -15,6 +15,7 @@ export class UnsentWrites {
   readonly #queue: Ticket[] = []
   /** For each write that was set aside, whether it may be sent early. */
   readonly #aside = new Map<Ticket, boolean>()
+  readonly #asideInOrder: Ticket[] = []
   readonly #asideByKey = new PendingWrites()
   /** The writes of the queue up to this one may be sent early. */
   #lastEarlyId = 0
@@ -34,6 +35,7 @@ export class UnsentWrites {
   /** Returns false if the write was not among these. */
   remove(write: Ticket): boolean {
     if (!this.isAside(write)) return removeFrom(this.#queue, write)
+    removeFrom(this.#asideInOrder, write)
     this.#asideByKey.remove(write)
     return this.#aside.delete(write)
   }
@@ -50,6 +52,7 @@ export class UnsentWrites {
     invariant(write === this.first && write.link === null, 'only the first write is set aside, and not while it is in flight')
     this.#queue.shift()
     this.#aside.set(write, write.id <= this.#lastEarlyId)
+    this.#asideInOrder.push(write)
     this.#asideByKey.add(write)
   }
 
@@ -58,14 +61,21 @@ export class UnsentWrites {
     return itemBefore(this.#queue, write)
   }
 
-  /** Returns the latest earlier write that was set aside and shares a key with this one, or with `part` of its footprint. */
-  asideBefore(write: Ticket, part?: Footprint): Ticket | undefined {
-    return this.hasAside ? this.#asideByKey.conflicting(write, part ?? write.footprint) : undefined
+  /** Returns the latest earlier write that was set aside and shares a key or its run with this one. */
+  asideBefore(write: Ticket): Ticket | undefined {
+    if (!this.hasAside) return undefined
+    const previous = itemBefore(this.#asideInOrder, write)
+    return previous?.run === write.run ? previous : this.asideOnKeys(write, write.footprint)
+  }
+
+  /** Returns the latest earlier write that was set aside and shares a key with `part` of this one's footprint. */
+  asideOnKeys(write: Ticket, part: Footprint): Ticket | undefined {
+    return this.#asideByKey.conflicting(write, part)
   }
 
   /** Whether `later` is known to be applied after `earlier`, so that a write which depends on `later` follows both. */
   follows(later: Ticket, earlier: Ticket): boolean {
-    if (!this.isAside(earlier)) return true
+    if (!this.isAside(earlier) || later.run === earlier.run) return true
     const changesKeyOf = ({ footprint: { writes } }: Ticket, { footprint: other }: Ticket): boolean =>
       writes.some((key) => other.writes.includes(key) || other.reads.includes(key))
     return changesKeyOf(later, earlier) || changesKeyOf(earlier, later)
