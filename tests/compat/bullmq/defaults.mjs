@@ -5,7 +5,6 @@ import { Running } from '../checks.mjs'
 import { eventually, heldHandler } from './sides.mjs'
 
 const BALSA = new URL('../../../packages/balsa/dist/index.js', import.meta.url).href
-const DAY_MS = 86_400_000
 
 /** Runs a scenario on a queue with the default options, and on one with `advice`. */
 const withAdvice = (advice, scenario) => (side) =>
@@ -116,28 +115,6 @@ export const DEFAULTS = {
     },
     fromBullmq: 'result',
     fromBalsa: null,
-  },
-  'A job fails for the last time': {
-    async bullmq({ queue, work, directory, connection }) {
-      work(failing().handler)
-      const { id } = await queue.add('job', 1)
-      await untilFailed(queue)
-      const cli = new Running('valkey-cli', ['-h', connection.host, '-p', String(connection.port), 'pttl', queue.toKey(id)], {
-        cwd: directory,
-      })
-      await cli.ended
-      return Number(cli.out) === -1 ? Infinity : cli.out
-    },
-    balsa: withAdvice({ keepDeadMs: Infinity }, async ({ name }, { store, options }) => {
-      const queue = store.queue(name, { ...options, attempts: 1 })
-      queue.work(failing().handler)
-      const { id } = await queue.add(1)
-      await untilDead(queue)
-      const { lease } = await store.get(`_jobs/1/${name}/dead/${id}`)
-      return lease === 0n ? Infinity : (await store.leaseInfo(lease)).ttlMs / DAY_MS
-    }),
-    fromBullmq: Infinity,
-    fromBalsa: [14, Infinity],
   },
   'A job ends its process': {
     async bullmq({ queue, name, connection, directory }) {

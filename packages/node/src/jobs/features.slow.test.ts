@@ -78,7 +78,7 @@ describe('keys', () => {
     })
 
     it('a dead letter keeps its key, also through a retry, until it expires', async () => {
-      const queue = store.queue('q', { attempts: 1 })
+      const queue = store.queue('q', { attempts: 1, keepDeadMs: 14 * DAY_MS })
       queue.work(() => Promise.reject(new Error('no')), QUIET)
       const { id } = await queue.add(1, key)
       await store.advance(10 * DAY_MS)
@@ -153,7 +153,7 @@ describe('a once key', () => {
       await add('completes', key)
       await store.advance(2 * DAY_MS)
       await add('while waiting', key)
-      store.queue('q', { attempts: 2 }).work(async ({ data }) => {
+      store.queue('q', { attempts: 2, keepDeadMs: DAY_MS }).work(async ({ data }) => {
         runs.push(data)
         await add('while running', key)
         if (data === 'dies') throw new Error('no')
@@ -186,7 +186,7 @@ describe('a once key', () => {
     expect(await queue.add(3, key)).toEqual({ id: ids[0], added: false })
   })
 
-  it.each([0, 1000])('passes to the job that a commit adds, with onceMs: %i', async (onceMs) => {
+  it.each([0, 1000, DAY_MS])('passes to the job that a commit adds, with onceMs: %i', async (onceMs) => {
     const queue = store.namespace('app/').queue<number>('q')
     const next = { once: 'poll', onceMs, delayMs: 60_000 }
     const runs: unknown[] = []
@@ -201,6 +201,16 @@ describe('a once key', () => {
     expect(runs).toEqual([1, 2, 3].map((n) => [n, false]))
   })
 
+  it("does not pass to a commit's job if another job has it", async () => {
+    const queue = store.queue<string>('q')
+    const runs: string[] = []
+    await queue.add('other', { once: 'b' })
+    await queue.add('first', { once: 'a' })
+    queue.work((job) => runs.push(job.data) && job.commit(job.data === 'first' ? [queue.adding('duplicate', { once: 'b' })] : []))
+    await store.advance(1000)
+    expect(runs).toEqual(['other', 'first'])
+  })
+
   it('is freed by add if an earlier release has ended a job that also had a coalesce key', async () => {
     const queue = store.queue('q')
     const keyed = { once: 'k', onceMs: 0, coalesce: 'c' }
@@ -210,6 +220,14 @@ describe('a once key', () => {
     await store.advance(30 * DAY_MS)
     expect((await keys()).filter((key) => key.includes('\0'))).toEqual([])
   })
+})
+
+it('keeps a dead letter by default', async () => {
+  const queue = store.queue('q', { attempts: 1 })
+  queue.work(() => Promise.reject(new Error('no')), QUIET)
+  const { id } = await queue.add(1)
+  await store.advance(400 * DAY_MS)
+  expect(await queue.get(id)).toMatchObject({ state: 'dead', data: 1 })
 })
 
 describe('replace with a coalesce key', () => {
@@ -321,7 +339,7 @@ describe('priorities', () => {
   describe.each(['returns', 'commits', 'dies'])('after a job that %s', (ending) => {
     /** Runs the job `first` of a group ahead of 20 plain jobs, and returns the place in which the job `next` starts. */
     async function placeOfNext(setUp: (queue: Queue<string>) => unknown, during: Record<string, (queue: Queue<string>) => unknown> = {}) {
-      const queue = store.queue<string>('q', { attempts: 1 })
+      const queue = store.queue<string>('q', { attempts: 1, keepDeadMs: DAY_MS })
       const runs: string[] = []
       await setUp(queue)
       await store.advance(1)

@@ -1,6 +1,6 @@
 /** The operations that add jobs and move tokens. See layout.ts for the keys. */
 import { MAX_LEASE_TTL_MS } from '@balsa/machine/internal'
-import { toBytes } from '../../api/calls/selection.js'
+import { isSingle, toBytes } from '../../api/calls/selection.js'
 import type { BytesLike, Condition, Operation, OperationResult } from '../../api/store-types.js'
 import {
   coalesceOf,
@@ -105,6 +105,18 @@ export function putsKey(operations: readonly Operation[], key: BytesLike): boole
       ? [...(operation.success ?? []), ...(operation.failure ?? [])].some(puts)
       : operation.type === 'put' && toBytes(operation.key, 'key').join() === bytes
   return operations.some(puts)
+}
+
+/** Drops the conditions that `key` is free from the additions among the operations. */
+export function ignoringHolder(operations: readonly Operation[], key: BytesLike): Operation[] {
+  const bytes = toBytes(key, 'key').join()
+  const isKept = (condition: Condition): boolean => !isSingle(condition.key) || toBytes(condition.key, 'key').join() !== bytes
+  const rewrite = (operation: Operation): Operation => {
+    if (operation.type !== 'transaction') return operation
+    const { compare = [], success = [], failure = [] } = operation
+    return when(compare.filter(isKept), success.map(rewrite), failure.map(rewrite))
+  }
+  return operations.map(rewrite)
 }
 
 export const ifHeld = (layout: Layout, held: TokenEntry, operations: readonly Operation[]): Operation =>

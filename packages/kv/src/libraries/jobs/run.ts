@@ -13,6 +13,7 @@ import {
   type DeadRecord,
   groupOf,
   guardPath,
+  holderPath,
   indexPaths,
   type JobRecord,
   lastPart,
@@ -24,7 +25,18 @@ import {
   type TokenEntry,
   when,
 } from './layout.js'
-import { dropGuard, dropIfEmpty, dropToken, ifHeld, park, putsKey, restoreGuard, stopCoalescing, unindexJob } from './moves.js'
+import {
+  dropGuard,
+  dropIfEmpty,
+  dropToken,
+  ifHeld,
+  ignoringHolder,
+  park,
+  putsKey,
+  restoreGuard,
+  stopCoalescing,
+  unindexJob,
+} from './moves.js'
 import { checkJobCall, defaultBackoffMs, type Policy } from './options.js'
 import { describe, type Reporter } from './reporter.js'
 import type { Job } from './types.js'
@@ -433,6 +445,8 @@ export class JobRun {
     const { once } = job.record
     // An addition's conditions see the state before the commit. If it has this job's `once` key, the guard must be gone by then.
     const isGuarded = typeof once !== 'string' || !putsKey(writes, layout.key(guardPath(once)))
+    // Such an addition is the job's successor and no duplicate, even within `onceMs`.
+    const success = isGuarded ? writes : ignoringHolder(writes, layout.key(holderPath('once', once)))
     const compare = [...isHeld, ...conditions]
     const failure = conditions.length === 0 ? [] : [when(isHeld, isGuarded ? [] : restoreGuard(layout, job.id, job.record))]
     // Never drop the token here: the caller's writes may add a job to this group, and the emptiness check would not see that job.
@@ -446,7 +460,7 @@ export class JobRun {
       try {
         if (!isGuarded) await transact({ compare: isHeld, success: dropGuard(layout, job.id, job.record) })
         const ending = [...this.#removal(job, isGuarded), ...handover.operations]
-        result = await transact({ compare, failure, success: [when([], writes), when([], ending)] })
+        result = await transact({ compare, failure, success: [when([], success), when([], ending)] })
       } catch (error) {
         if (hasCode(error, 'NO_SPACE') && mode === 'requeue' && groupOf(job.id) !== '') mode = 'stay'
         else if (halted.aborted || !isTransient(error) || hasCode(error, 'COMPACTED', 'LEASE_NOT_FOUND')) throw unknown ?? error

@@ -39,7 +39,7 @@ export interface QueueOptions {
   readonly retryIf?: (error: unknown) => boolean
   /** The maximum number of jobs that run at once across all instances. Default: no limit. */
   readonly limit?: number
-  /** How long dead letters are kept. 0 discards them, and Infinity keeps them forever. Default 14 days. */
+  /** How long dead letters are kept. 0 discards them. Default Infinity: they stay until they are retried or cancelled. */
   readonly keepDeadMs?: number
 }
 
