@@ -1,6 +1,7 @@
 /**
  * Makes random calls without awaiting them, and checks each result against a map to which the same calls are applied one by one. A read
- * may also show a later state of a key. Unit tests import this file as `call-order-model`.
+ * may also show a later state of a key. The puts of one synchronous run of code must also keep their order across keys.
+ * Unit tests import this file as `call-order-model`.
  */
 import { deepStrictEqual, ok } from 'node:assert'
 import type { KeyValue, Namespace } from '@balsa/kv'
@@ -19,6 +20,8 @@ interface Arguments {
   readonly other: string
   /** Few values, so that different calls often write the same one. */
   readonly value: number
+  /** Reports the revision of a plain write. */
+  readonly written: <Result extends { readonly revision: number }>(result: Result) => Result
 }
 
 /** Applies a call to the store and to the state. Returns the store's result and the right one. */
@@ -41,13 +44,22 @@ const updateWith =
     (state[key] = mixed(state[key], value)),
   ]
 
+const deleteIn =
+  (viewOf: (store: Namespace) => Pick<Namespace, 'delete'>): Change =>
+  ({ store, key }, state) => [
+    viewOf(store)
+      .delete({ from: key, to: null })
+      .then(({ count }) => count),
+    MODEL_KEYS.filter((each) => each >= key && swap(state, each, undefined) !== undefined).length,
+  ]
+
 const CHANGES: Record<string, Change> = {
-  put: ({ store, key, value }, state) => [
-    store.put(key, `${value}`).then(({ version }) => version === 1),
+  put: ({ store, key, value, written }, state) => [
+    store.put(key, `${value}`).then((result) => written(result).version === 1),
     swap(state, key, value) === undefined,
   ],
-  'put with a TTL': ({ store, key, value }, state) => [
-    store.put(key, `${value}`, { ttlMs, previous: true }).then(({ previous }) => numberIn(previous)),
+  'put with a TTL': ({ store, key, value, written }, state) => [
+    store.put(key, `${value}`, { ttlMs, previous: true }).then((result) => numberIn(written(result).previous)),
     swap(state, key, value),
   ],
   'put if absent': ({ store, key, value }, state) => [
@@ -58,10 +70,8 @@ const CHANGES: Record<string, Change> = {
     state[key] === undefined ? swap(state, key, value) === undefined : 'COMPARE_FAILED',
   ],
   delete: ({ store, key }, state) => [store.delete(key).then(({ count }) => count), Number(swap(state, key, undefined) !== undefined)],
-  'delete of a range': ({ store, key }, state) => [
-    store.delete({ from: key, to: null }).then(({ count }) => count),
-    MODEL_KEYS.filter((each) => each >= key && swap(state, each, undefined) !== undefined).length,
-  ],
+  'delete of a range': deleteIn((store) => store),
+  'delete of a range in a JSON view': deleteIn((store) => store.json()),
   touch: ({ store, key }, state) => [store.touch(key, ttlMs), state[key] !== undefined],
   increment: ({ store, key, value }, state) => [store.increment(key, value), (state[key] = (state[key] ?? 0) + value)],
   'increment in a window': ({ store, key }, state) => [
@@ -121,19 +131,25 @@ export interface ModelRun {
   readonly series: number
   /** Called between some calls, to let time pass and to cause conflicts and faults. */
   readonly disturb: () => Promise<unknown>
+  /** False over the etcd API, which keeps no order across keys. */
+  readonly ordersKeys?: boolean
 }
 
-export async function checkCallOrder({ store, random, series, disturb }: ModelRun): Promise<void> {
+export async function checkCallOrder({ store, random, series, disturb, ordersKeys = true }: ModelRun): Promise<void> {
   const state = listed([])
   for (let left = series; left > 0; left--) {
     const states = [{ ...state }]
     const made = [JSON.stringify(state)]
     const checks: Promise<void>[] = []
+    /** The revisions of each run's puts, in call order. Other calls leave gaps. */
+    const runs: number[][] = [[]]
     const only = random.pick(MIXES)
     const changes = Object.entries(CHANGES).filter(([name]) => only.test(name))
     for (let calls = 2 + random.int(11); calls > 0; calls--) {
       const key = random.bool() ? 'b' : random.pick(MODEL_KEYS)
-      const given = { store, key, other: random.pick(MODEL_KEYS.filter((each) => each !== key)), value: random.int(3) }
+      const [run = [], place] = [runs.at(-1), made.length]
+      const written: Arguments['written'] = (result) => ((run[place] = result.revision), result)
+      const given = { store, key, other: random.pick(MODEL_KEYS.filter((each) => each !== key)), value: random.int(3), written }
       const note = (name: string): string => (made.push(`${name} (${key}, ${given.other}, ${given.value})`), made.join('\n'))
       if (random.bool(0.3)) {
         const [name, read] = random.pick(Object.entries(READS))
@@ -147,9 +163,15 @@ export async function checkCallOrder({ store, random, series, disturb }: ModelRu
         checks.push(result.then((actual) => deepStrictEqual(actual, expected, `${trace} returned ${JSON.stringify(actual)}`)))
       }
       checks.at(-1)?.catch(() => undefined)
-      if (random.bool(0.3)) await disturb()
+      if (!random.bool(0.3)) continue
+      await disturb()
+      runs.push([])
     }
     await Promise.all([...checks, disturb()])
+    for (const revisions of ordersKeys ? runs.map((run) => Object.values(run)) : []) {
+      const ascending = revisions.toSorted((a, b) => a - b)
+      deepStrictEqual(revisions, ascending, `${made.join('\n')} wrote in one run at ${revisions.join()}`)
+    }
   }
   deepStrictEqual(listed((await store.json<number>().page()).entries), state)
 }

@@ -71,7 +71,7 @@ export interface Channel<T> {
   /**
    * Sends a message to all current subscribers. It is a durable write: it is applied once, in order with this store's other writes.
    * Over the etcd API it is in order only with this store's other messages on the channel.
-   * @throws The errors of `put`; INVALID if JSON would lose the message, or the parser could not read it.
+   * @throws The errors of `put`; INVALID if JSON would lose the message, or the parser could not read it or is asynchronous.
    */
   publish(message: T, options?: CallOptions): Promise<void>
   /**
@@ -239,8 +239,8 @@ export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
 /**
  * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.
  * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a Map, an Error, a cycle)
- * or the parser could not read it. `put` does not wait for an asynchronous parser, so that writes keep their order.
- * Listings, watches and mirrors leave out the keys of locks, elections, jobs and channels.
+ * or the parser could not read it. With an asynchronous parser, `put` rejects with INVALID: use `update`, which waits for it.
+ * Listings, watches, mirrors and deletions of a range leave out the keys of locks, elections, jobs and channels.
  */
 export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   /** Returns the parsed value, or undefined if the key does not exist. */

@@ -65,9 +65,11 @@ const number = (value: unknown): unknown => {
 it.each([number, async (value: unknown) => number(value)])('refuses a write that the parser could not read (%#)', (parse) =>
   withStore(async (store) => {
     const view = store.json(parse)
-    await view.put('a', 1)
+    await view.update('a', () => 1)
     const refusal = { code: 'INVALID', message: expect.stringMatching(/"a".*not a number/) }
-    if (parse === number) await expect(view.put('a', 'x')).rejects.toMatchObject(refusal)
+    const cannotWait = { code: 'INVALID', message: expect.stringContaining('asynchronous parser') }
+    await expect(view.put('a', 'x')).rejects.toMatchObject(parse === number ? refusal : cannotWait)
+    await expect(store.channel('a', parse).publish('x')).rejects.toMatchObject(parse === number ? refusal : cannotWait)
     await expect(view.update('a', () => 'x')).rejects.toMatchObject(refusal)
     expect(await view.get('a')).toBe(1)
   }),

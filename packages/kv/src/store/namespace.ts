@@ -1,7 +1,7 @@
 import { toTxn } from '../api/calls/transactions.js'
 import type { Coordination } from '../libraries/coordination/types.js'
 import type { Jobs } from '../libraries/jobs/types.js'
-import type { BytesLike, PutOptions } from '../api/store-types.js'
+import type { BytesLike, DeleteOptions, DeleteResult, PutOptions, PutResult, Selection } from '../api/store-types.js'
 import type { Mirrors } from '../libraries/mirror/mirrors.js'
 import { toKeys } from '../api/calls/get-many.js'
 import { jsonStore } from '../api/views/json-store.js'
@@ -16,12 +16,15 @@ import { adapterLinkOf, withAdapterLink } from './adapter-link.js'
 interface Shared {
   readonly jobsIn: (prefix: KeyPrefix) => Jobs
   readonly mirrors: Mirrors
+  readonly deleteValues: (selection: Selection, options: DeleteOptions, prefix: KeyPrefix) => Promise<DeleteResult>
 }
 
 export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): Namespace {
   const prefix = new KeyPrefix(name)
+  // A function that awaited the put would keep the value alive, even if the put is refused at once.
+  const withoutPrefix = (result: PutResult): PutResult => prefix.previous(result)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
-    prefix.previous(await store.put(prefix.key(key), value, options))
+    store.put(prefix.key(key), value, options).then(withoutPrefix)
   const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
     store.increment(prefix.key(key), by, options)
   const view: Namespace = {
@@ -77,7 +80,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     compact: (revision, options) => store.compact(revision, options),
     namespace: (inner) => namespaceOf(store, prefix.join(inner), shared),
     channel: (channelName, parse) => channelOf(view, channelName, parse),
-    json: (parse) => jsonStore(view, parse),
+    json: (parse) => jsonStore(view, (selection, options) => shared.deleteValues(selection, options, prefix), parse),
   }
   return withAdapterLink(view, adapterLinkOf(store))
 }

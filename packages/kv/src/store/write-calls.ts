@@ -47,6 +47,10 @@ import {
 } from '../api/calls/transactions.js'
 import type { StoreRequests } from './store-requests.js'
 
+// As closures in `put`, these would keep its value alive.
+const resultOf = ({ result }: { readonly result: PutResult }): PutResult => result
+const withoutSize = ({ valueBytes: _, ...result }: AppendResult): PutResult => result
+
 /** Turns the calls that are one write into commands. A call with guards or a range becomes a transaction. */
 export class StoreWriteCalls {
   readonly #multiStep: MultiStepEnvironment
@@ -60,7 +64,7 @@ export class StoreWriteCalls {
   }
 
   put(key: BytesLike, value: BytesLike, options: PutOptions): Promise<PutResult> {
-    if (options?.ttlMs !== undefined) return expiringPut(this.#multiStep, key, value, options).then(({ result }) => result)
+    if (options?.ttlMs !== undefined) return expiringPut(this.#multiStep, key, value, options).then(resultOf)
     if (isPlainPut(options))
       return this.#requests.write('put', options, putResult, () => ({
         type: 'put',
@@ -68,9 +72,7 @@ export class StoreWriteCalls {
         key: toBytes(key, 'key'),
         value: toBytes(value, 'value'),
       }))
-    return this.#guardedPut('put', key, options, (keyBytes) => putOperation(keyBytes, toBytes(value, 'value'), options)).then(
-      ({ valueBytes: _, ...result }) => result,
-    )
+    return this.#guardedPut('put', key, options, (keyBytes) => putOperation(keyBytes, toBytes(value, 'value'), options)).then(withoutSize)
   }
 
   append(key: BytesLike, value: BytesLike, options: WriteOptions): Promise<AppendResult> {

@@ -12,6 +12,8 @@ export interface RawCommands {
   readonly order: CallOrder
   /** Throws if the store has failed or is closing. */
   requireOpen(call: CallName): void
+  /** Throws OVERLOADED if the store has no room for a write of this size. */
+  requireRoom(bytes: number): void
   /** Sends the command exactly once. */
   write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result>
 }

@@ -24,6 +24,8 @@ export async function expiringPut(
   const ttlMs = toNumber(options.ttlMs ?? 0, 'ttlMs', 1)
   if (options.lease !== undefined || options.keepLease === true) throw invalid('put: ttlMs cannot be combined with lease or keepLease')
   const [key, value] = [toKey(givenKey), toBytes(givenValue, 'value')]
+  // Refuse before the first `await`, which keeps the value alive until the caller's code has returned.
+  if (!orderingOf(options).isInTurn) environment.commands.requireRoom(key.length + value.length)
   const txn = (): Txn => guardedTxn(key, options, { ...putOperation(key, value, options), ttlMs })
   const plain = isPlainPut(options)
     ? ({ type: 'put', stamp: null, key, value, ttlMs, sharesEntry: SHARES_ENTRY in options } as const)

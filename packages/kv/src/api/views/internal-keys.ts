@@ -8,12 +8,15 @@ export const CHANNEL_PREFIX = '_channels/1/'
 const LIBRARY_KEY = /(?:^|[^\w\x80-\xff])_(?:jobs\/1\/[^/]+|channels\/1)\//
 
 /** Whether a key belongs to a queue, a schedule, a channel, a lock or an election. JSON views do not list these. */
-export function isInternal(entry: KeyValue): boolean {
+export const isInternal = (entry: KeyValue): boolean => isInternalKey(entry) ?? !isJson(entry)
+
+/** Like `isInternal`, for an entry without its value. Returns null if only the value can tell. */
+export function isInternalKey(entry: KeyValue): boolean | null {
   const [key, { lease }] = [keyToString(entry.key), entry]
   if (LIBRARY_KEY.test(key)) return true
   if (lease === 0n || isKeyLease(lease) || !`/${key}`.endsWith(`/${lease.toString(16)}`)) return false
   // The locks of other clients have no mark. Service registries also name a key after its lease, so a JSON value stays listed.
-  return isLockLease(lease) || !isJson(entry)
+  return isLockLease(lease) ? true : null
 }
 
 function isJson(entry: KeyValue): boolean {

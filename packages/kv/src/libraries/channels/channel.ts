@@ -12,12 +12,14 @@ import { unexpectedResponse } from '../../api/calls/transactions.js'
 import type { PutOptions, WatchEvent } from '../../api/store-types.js'
 import { hasCode } from '../../api/calls/budget.js'
 import { CHANNEL_PREFIX } from '../../api/views/internal-keys.js'
-import { checkReadable } from '../../api/views/json-store.js'
+import { requireReadable } from '../../api/views/json-store.js'
 import { mapWatch, toWatch } from '../../api/views/map-iterable.js'
 import type { Channel, Namespace } from '../../api/store.js'
 
 /** The options of the put that publishes a message. The TTL is the shortest that every cluster version and etcd grant. */
 export const AS_MESSAGE: PutOptions = Object.assign({ ttlMs: 1000 }, { [SHARES_ENTRY]: true })
+
+const noResult = (): void => undefined
 
 export function channelOf<T>(store: Namespace, name: string, parser?: (value: unknown) => T): Channel<T> {
   if (typeof name !== 'string' || name === '') throw invalid('channel: the name must be a string that is not empty')
@@ -38,9 +40,9 @@ export function channelOf<T>(store: Namespace, name: string, parser?: (value: un
     async publish(message, options = {}) {
       checkCall('publish', options)
       const text = stringify(message)
-      // As in a JSON view, do not wait for an asynchronous parser, so that messages keep their order.
-      checkReadable(name, text, parser)?.catch(() => undefined)
-      await store.put(key, text, { ...options, ...AS_MESSAGE })
+      requireReadable('publish', name, text, parser)
+      // Awaiting the put would keep the text alive, even if the put is refused at once.
+      return store.put(key, text, { ...options, ...AS_MESSAGE }).then(noResult)
     },
     async subscribe(options = {}) {
       checkCall('subscribe', options)

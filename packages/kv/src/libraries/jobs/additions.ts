@@ -1,5 +1,6 @@
 import type { ProposalLine } from '@balsa/raft/internal'
 import { Budget } from '../../api/calls/budget.js'
+import { DEFAULT_MAX_CALL_BYTES, overloaded } from '../../api/calls/overloaded.js'
 import type { BatchResult } from './batcher.js'
 import type { JobEnvironment } from './environment.js'
 import { groupOf, holderPath, type Layout, when } from './layout.js'
@@ -17,6 +18,8 @@ export class Additions {
   readonly #environment: JobEnvironment
   readonly #workersOf: (layout: Layout) => Iterable<QueueWorker>
   readonly #order: QueueOrder
+  #pendingCalls = 0
+  #pendingBytes = 0
 
   constructor(environment: JobEnvironment, order: QueueOrder, workersOf: (layout: Layout) => Iterable<QueueWorker>) {
     this.#environment = environment
@@ -30,7 +33,19 @@ export class Additions {
     return this.#order.isIdle ? sending : Promise.all([sending, this.#order.changed()])
   }
 
-  async add(layout: Layout, job: NewJob, options: AddOptions): Promise<AddedJob> {
+  /** Throws OVERLOADED at once. Additions wait here, where the store's limit on pending calls does not count them. */
+  add(layout: Layout, job: NewJob, options: AddOptions): Promise<AddedJob> {
+    const bytes = job.value.length
+    if (this.#pendingBytes + bytes > DEFAULT_MAX_CALL_BYTES) throw overloaded(bytes, this.#pendingCalls, this.#pendingBytes)
+    this.#pendingCalls += 1
+    this.#pendingBytes += bytes
+    return this.#add(layout, job, options).finally(() => {
+      this.#pendingCalls -= 1
+      this.#pendingBytes -= bytes
+    })
+  }
+
+  async #add(layout: Layout, job: NewJob, options: AddOptions): Promise<AddedJob> {
     const { signal, deadlineMs, once, coalesce = '' } = options
     let earlier: string | undefined
     if (options.replace === true) {
