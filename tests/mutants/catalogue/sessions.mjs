@@ -50,8 +50,8 @@ export const sessions = [
   },
   {
     key: 'SA8',
-    title: 'a change stores a session again whose fixed lifetime has ended',
-    patches: [['adapters/sessions', 'write.mayCreate ? [timed] : []', '[timed]']],
+    title: 'a change stores a session again that has ended',
+    patches: [['adapters/sessions', 'mayCreate: !origin.hasBeenStored', 'mayCreate: true']],
     tests: SESSIONS,
   },
   {
