@@ -5,11 +5,13 @@ import {
   type CallOptions,
   type CloseOptions,
   type EventStreamOptions,
+  type Proposed,
+  type ProposeOptions,
   Replica,
   type ReplicaEvent,
   type WaitCondition,
 } from '@balsa/raft'
-import { CONNECTED, FAIL, type Lifecycle, ProposalLine, RECOVERY } from '@balsa/raft/internal'
+import { CONNECTED, copyOfCommand, FAIL, type Lifecycle, ProposalLine, RECOVERY } from '@balsa/raft/internal'
 import type { ReplicaMetrics } from '@balsa/server/internal'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
@@ -98,7 +100,7 @@ export class SupervisedReplica {
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {
     const { lifecycle, reopens } = this.#parts
     return {
-      propose: (command, call) => this.#line.run(call ?? {}, (limited) => this.#guard(this.#current.propose(command, limited), limited)),
+      propose: (command, call) => this.#propose(command, call ?? {}),
       read: (query, call) => this.#guard(this.#current.read(query, call), call),
       readWithAge: (query, call) => this.#guard(this.#current.readWithAge(query, call), call),
       readIndex: (call) => this.#guard(this.#current.readIndex(call), call),
@@ -117,6 +119,18 @@ export class SupervisedReplica {
       [FAIL]: (error) => this.#current[FAIL](error),
       [Symbol.asyncDispose]: () => this.#close(),
     }
+  }
+
+  #propose(command: Uint8Array, call: ProposeOptions): Promise<Proposed<unknown>> {
+    let bytes = command
+    let hasBegun = false
+    const proposed = this.#line.run(call, (limited) => {
+      hasBegun = true
+      return this.#guard(this.#current.propose(bytes, limited), limited)
+    })
+    // The replica copies a command only when it begins, and the caller may reuse its buffer before that.
+    if (!hasBegun) bytes = copyOfCommand(command)
+    return proposed
   }
 
   async #close(options?: CloseOptions): Promise<void> {

@@ -4,6 +4,7 @@ import type { Clock } from '../../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../../ports/state-machine.js'
 import { requireSessionSupport } from '../sessions/session-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../../base/types.js'
+import { copyOfBatch } from '../command-copies.js'
 import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
 import type { ConsensusCore } from '../consensus-core.js'
 import { DiskMachine, refuseReference } from './disk-machine.js'
@@ -97,6 +98,7 @@ export class ApplyLoop<Result> {
   readonly #forwarded: ForwardedCommands<Result> | undefined
   readonly #limits: ApplyLimits
   readonly #hooks: ApplyHooks
+  readonly #copiesCommands: boolean
 
   #position: LogPosition
   #before: LogPosition | null = null
@@ -126,12 +128,14 @@ export class ApplyLoop<Result> {
     readonly forwarded?: ForwardedCommands<Result>
     readonly limits: ApplyLimits
     readonly hooks: ApplyHooks
+    readonly copiesCommands?: boolean
     /** The last entry that the state machine has already applied. */
     readonly start: LogPosition
     /** How far the local log is synced. Only a state on disk needs it. */
     readonly durableEnd?: { readonly index: number } | null
   }) {
     this.#core = options.core
+    this.#copiesCommands = options.copiesCommands ?? true
     this.#storage = options.storage
     this.#machine = options.machine
     this.#clock = options.clock
@@ -326,7 +330,7 @@ export class ApplyLoop<Result> {
     this.#calledAtMs = this.#clock.now()
     this.#wasTimeUp = false
     try {
-      return this.#machine.apply(commands, this.#isTimeUp)
+      return this.#machine.apply(this.#copiesCommands ? copyOfBatch(commands) : commands, this.#isTimeUp)
     } catch (error) {
       throw machineFailure('apply', error)
     }

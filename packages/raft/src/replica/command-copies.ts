@@ -1,0 +1,23 @@
+/**
+ * The log owns its bytes. A caller may reuse the buffer that it has proposed, and a state machine may keep or change the one that it
+ * applies, so both are copies. Otherwise a member that gets the entry later would apply other bytes than the rest.
+ */
+import type { AppliedCommand } from '../ports/state-machine.js'
+import { isBytes } from './calls/calls.js'
+
+/** Marks Balsa's own state machines, which need no copies: their commands are encoded for the log alone, and never changed. */
+export const SHARES_COMMANDS: unique symbol = Symbol('shares commands')
+
+/** Returns anything but bytes as it is, so that the usual check refuses it. */
+export const copyOfCommand = (command: Uint8Array): Uint8Array => (isBytes(command) ? new Uint8Array(command) : command)
+
+/** Copies a batch into one buffer, because an allocation for each command costs several times as much. */
+export function copyOfBatch(batch: readonly AppliedCommand[]): AppliedCommand[] {
+  const bytes = new Uint8Array(batch.reduce((sum, { command }) => sum + command.length, 0))
+  let end = 0
+  return batch.map(({ index, term, timeMs, command }) => {
+    bytes.set(command, end)
+    end += command.length
+    return { index, term, timeMs, command: bytes.subarray(end - command.length, end) }
+  })
+}
