@@ -147,13 +147,12 @@ describe('state on disk', () => {
     await expect(open('a', { stateMachine } as object)).rejects.toMatchObject({ code: 'CONFIG', message: expect.stringMatching(message) })
   })
 
-  it('warns if an instance with a DurableState may wait for its directory', async () => {
+  it('refuses an instance with a DurableState, which has read its files before the directory is locked', async () => {
     const reference = () => new Counter().snapshot()
     const durable: DurableState = { appliedIndex: 0, sizeBytes: 0, logDurable: () => undefined, flush: async () => undefined, reference }
-    await (await open('a', { stateMachine: new Counter(), waitForDataDirMs: 1000 })).close()
-    expect(warnings).toEqual([])
-    await open('a', { stateMachine: Object.assign(new Counter(), { durable }), waitForDataDirMs: 1000 })
-    expect(warnings).toEqual([expect.stringContaining('pass stateMachine as a function')])
+    const create = () => Object.assign(new Counter(), { durable })
+    await expect(open('a', { stateMachine: create() })).rejects.toMatchObject({ code: 'CONFIG', hint: expect.stringContaining('() =>') })
+    expect((await open('a', { stateMachine: create })).status().state).toBe('running')
   })
 
   it.each(['c.json', 'c'])('gives advice that works after %s is lost', { timeout: 60_000 }, async (lost) => {

@@ -14,12 +14,12 @@ function requireMethods(stateMachine: Partial<AnyStateMachine> | undefined): voi
 /** Checks a state machine that the application has created itself, before the directory is locked. */
 export function checkInstance(stateMachine: StateMachine): void {
   requireMethods(stateMachine)
-  if (!isDiskStateMachine(stateMachine)) return
-  throw configError('stateMachine must be a function for state on disk, so that its files are opened only while dataDir is locked')
+  if ((stateMachine.durable ?? null) === null) return
+  throw configError(
+    'stateMachine must be a function for state on disk, so that its files are opened only while dataDir is locked',
+    'Pass stateMachine: () => new YourMachine(), and open the files in that call.',
+  )
 }
-
-/** Recognizes the store's own state machine by its shape, because it may come from another copy of the package. */
-const isStoreMachine = (machine: object): boolean => ['guard', 'clusterVersion', 'maxClusterVersion'].every((name) => name in machine)
 
 export type MachineFactory<Result, Query, Answer> = () =>
   | AnyStateMachine<Result, Query, Answer>
@@ -38,7 +38,7 @@ export async function openMachine<Result, Query, Answer>(
   // A state machine with files of its own is never created twice. Its member reopens only to join, before it has applied anything.
   const keepsFiles = (first.durable ?? null) !== null
   return {
-    kind: isStoreMachine(first) ? 'store' : 'replica',
+    kind: 'replica',
     // Allow repairs only if the state machine keeps no files of its own. A repair would have to discard them, but cannot know them.
     reopens: typeof given === 'function' && !keepsFiles,
     settings: async () => ({ ...settings, stateMachine: keepsFiles ? first : (unused.pop() ?? (await create())) }),
