@@ -70,9 +70,7 @@ export interface Schema {
 
   /** The fields of the `initial` that was deployed last: the type of each, by ID. */
   readonly initial?: ReadonlyMap<string, string>
-  /** The IDs of the fields that it added while it dropped others. */
-  readonly successors?: readonly string[]
-  /** The version that this program stated. Only release 0.5.0 reads it. */
+  /** The version that this program stated. */
   readonly version?: number | string | undefined
   /** The IDs of the fields that were not added, because the facts did not show that they are new. */
   readonly withheld?: readonly string[]

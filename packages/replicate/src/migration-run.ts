@@ -71,11 +71,6 @@ export class MigrationRun {
   run(): { readonly records: BatchRecord[]; readonly plan: FieldPlan } {
     this.#reportOrder()
     const { records, plan } = this.#machine.withDraft((draft) => ({ records: this.#runAll(draft), plan: this.#newFields.plan(draft) }))
-    for (const field of plan.successors)
-      this.doubts.set(
-        `${nameOfField(field)} was added as another field left initial`,
-        'If it is renamed or generated, it needs a migration.',
-      )
     const found = this.#newFlaws(records)
     this.#requireFields(found.flaws, plan)
     this.#requireOtherProperties(found)

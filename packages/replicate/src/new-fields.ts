@@ -10,8 +10,6 @@ export interface FieldPlan {
   readonly added: ReadonlyMap<Field, object>
   /** The fields that may be new, or may be data that was replaced or deleted. */
   readonly withheld: readonly Field[]
-  /** The added top-level fields that came as another of their type left `initial`. */
-  readonly successors: readonly Field[]
   /** The IDs of the fields that the migrations removed. */
   readonly removed: ReadonlySet<string>
   /** The ID that each field had before the migrations, which may have moved its object. */
@@ -52,10 +50,10 @@ export class NewFields {
     const earlierIds = new Map(
       this.#fields.map((field) => [field.id, this.#earlierId(field, objectAt(this.#state, field.parent, editor) ?? {}) ?? field.id]),
     )
-    const plan = { added: new Map<Field, object>(), withheld: [] as Field[], successors: [] as Field[], removed, earlierIds }
+    const plan = { added: new Map<Field, object>(), withheld: [] as Field[], removed, earlierIds }
     // Without a record, a command may have deleted any field.
     if ((this.#schema?.fields ?? null) === null) return plan
-    const replacementOf = this.#replacementTest(editor, earlierIds)
+    const isReplacement = this.#replacementTest(editor, earlierIds)
     const withheld = new Set(this.#schema?.withheld)
     for (const field of this.#fields) {
       const object = objectLacking(field, this.#state, editor)
@@ -67,11 +65,8 @@ export class NewFields {
         continue
       }
       const isUnrecorded = this.#schema?.initial === undefined && pathOf(field.id).some(wasUnrecorded)
-      if (id === null || this.#before.has(id) || isUnrecorded || replacementOf(field, id) === 'data') plan.withheld.push(field)
-      else {
-        plan.added.set(field, object)
-        if (replacementOf(field, id) === 'variable') plan.successors.push(field)
-      }
+      if (id === null || this.#before.has(id) || isUnrecorded || isReplacement(field, id)) plan.withheld.push(field)
+      else plan.added.set(field, object)
     }
     return plan
   }
@@ -85,22 +80,14 @@ export class NewFields {
   }
 
   /**
-   * Returns a test for whether a field takes the place of one that the previous `initial` had, as a generated key or an edited list of
-   * seeds does. That is `data`, unless the earlier field was only a `variable` at the top level.
+   * Returns a test for whether a field takes the place of one that the previous `initial` had, as a renamed field, a generated key or an
+   * edited list of seeds does.
    */
-  #replacementTest(
-    editor: Editor,
-    earlierIds: FieldPlan['earlierIds'],
-  ): (field: Field, earlierId: string) => 'data' | 'variable' | undefined {
+  #replacementTest(editor: Editor, earlierIds: FieldPlan['earlierIds']): (field: Field, earlierId: string) => boolean {
     const previous = this.#schema?.initial ?? new Map([...this.#known].map((id) => [id, typeOf(this.#before.get(id))]))
-    const own = new Set(this.#fields.map(({ id }) => id))
-    // The top level holds the program's variables, which come and go independently, unless none of them has stayed. A key that
-    // replaced another and is itself replaced at once is generated. So is one that release 0.4.0 would not have added.
-    const isGenerated = (id: string, key: string): boolean => this.#schema?.successors?.includes(id) === true || wasUnrecorded(key)
-    const isTopStable = [...own].some((id) => previous.has(id))
-    for (const id of earlierIds.values()) own.add(id)
+    const own = new Set([...this.#fields.map(({ id }) => id), ...earlierIds.values()])
     const vacancyOf = (id: string, type: string): string => idOf([...pathOf(id).slice(0, -1), type])
-    const vacancies = { data: new Set<string>(), variable: new Set<string>() }
+    const vacancies = new Set<string>()
     const deletedKeys = new Set<string>()
     for (const [id, type] of previous) {
       if (own.has(id)) continue
@@ -109,13 +96,9 @@ export class NewFields {
       const object = this.#before.get(idOf(parent)) as object
       if (!this.#before.has(id)) deletedKeys.add(key)
       else if (!editor.has(object, key)) continue
-      const isVariable = this.#before.has(id) && parent.length === 0 && isTopStable && !isGenerated(id, key)
-      vacancies[isVariable ? 'variable' : 'data'].add(vacancyOf(id, type))
+      vacancies.add(vacancyOf(id, type))
     }
     // A schema of release 0.4.0 has no types, so the type of a deleted field is `undefined`, which stands for any.
-    return ({ key, value }, id) => {
-      const fills = (kind: keyof typeof vacancies) => [value, undefined].some((each) => vacancies[kind].has(vacancyOf(id, typeOf(each))))
-      return deletedKeys.has(key) ? 'data' : (['data', 'variable'] as const).find(fills)
-    }
+    return ({ key, value }, id) => deletedKeys.has(key) || [value, undefined].some((each) => vacancies.has(vacancyOf(id, typeOf(each))))
   }
 }

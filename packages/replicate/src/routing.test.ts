@@ -7,12 +7,13 @@ type Release = Definition<State, Commands<State>>
 
 const DOLLARS: Release = { initial: { balance: 0 }, commands: { deposit: (state, dollars: number) => (state.balance += dollars) } }
 const EDITED: Release = { ...DOLLARS, commands: { deposit: (state, dollars: number) => (state.balance += dollars * 100) } }
+const TOLERANT: Release = { ...DOLLARS, refuseWhenOutdated: false }
 const toCents = (state: State) => (state.balance *= 100)
 const CENTS: Release = { ...EDITED, migrations: { toCents } }
 
-async function bank() {
+async function bank(oldest: Release = DOLLARS) {
   const releases = new Map<number, Release>()
-  const simulation = await simulate<State>((member) => releases.get(member) ?? DOLLARS, { snapshots: { maxLogBytes: 300 } })
+  const simulation = await simulate<State>((member) => releases.get(member) ?? oldest, { snapshots: { maxLogBytes: 300 } })
   const leader = await simulation.cluster.leader()
   const [first = 0, second = 0] = simulation.cluster.members.filter((member) => member !== leader)
   await simulation.call(leader, 'deposit', 10)
@@ -21,8 +22,23 @@ async function bank() {
 }
 
 describe('during a deploy', () => {
-  it('during a deploy, only members that have the new migration run commands, whichever member is called', async () => {
-    const { leader, first, second, deploy, deposit, errors } = await bank()
+  it('a member that lacks a migration refuses its calls and reads, and serves again once it is deployed', async () => {
+    const { cluster, instance, leader, first, second, deploy, deposit, states } = await bank()
+    await deploy(first, CENTS)
+    const refusal = { code: 'FEATURE_UNAVAILABLE', message: expect.stringContaining('migration "toCents"') }
+    for (const member of [leader, second]) {
+      await expect(deposit(member)).rejects.toMatchObject(refusal)
+      const read = cluster.call({ member }, 'DEADLINE', (_replica, call) => instance(member).read((state: State) => state.balance, call))
+      await expect(read).rejects.toMatchObject(refusal)
+    }
+    expect(await deposit(first)).toBe(1500)
+    await deploy(second, CENTS)
+    expect(await deposit(second)).toBe(2000)
+    expect(await states()).toEqual(Array(3).fill({ balance: 2000 }))
+  })
+
+  it('with refuseWhenOutdated: false, members that have the new migration run the calls of the others', async () => {
+    const { leader, first, second, deploy, deposit, errors } = await bank(TOLERANT)
     const balances = []
     for (const member of [first, second, leader]) {
       await deploy(member, CENTS)
@@ -41,7 +57,7 @@ describe('during a deploy', () => {
   })
 
   it('during a deploy, calls wait while no member that has the new migration is running', async () => {
-    const { cluster, leader, first, deploy, deposit } = await bank()
+    const { cluster, leader, first, deploy, deposit } = await bank(TOLERANT)
     await deploy(first, CENTS)
     cluster.crash(first)
     await expect(deposit(leader)).rejects.toMatchObject({ code: 'DEADLINE', message: expect.stringContaining('migration "toCents"') })
@@ -61,7 +77,7 @@ describe('a rollback', () => {
     // Two members were outdated during the deploy, and all three are after the rollback.
     expect(errors).toEqual(Array(5).fill(named))
     await deploy(2, { ...DOLLARS, migrations: { toCents, toDollars: (state) => (state.balance /= 100) } })
-    expect(await deposit(1)).toBe(15)
+    expect(await deposit(2)).toBe(15)
   })
 
   it('commands keep working after a rollback past a compatible migration', async () => {

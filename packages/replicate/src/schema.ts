@@ -57,7 +57,6 @@ export function nextSchema(last: Schema, deploy: Deploy): Schema {
   const types = typesAfter(last, deploy, new Set(known))
   return {
     ...last,
-    successors: plan.successors.map(({ id }) => id),
     required: requiredWith(last, program),
     fields: known,
     initial,

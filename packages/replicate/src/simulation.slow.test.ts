@@ -19,9 +19,9 @@ const MODEL: Model<number, Input, number> = {
 
 const peek = ({ chain }: State) => ({ last: chain.at(-1)?.[0] ?? 0 })
 
-function programWith(draw: (id: number) => number) {
+function programWith(draw: () => number) {
   const append = (state: State, id: number) => {
-    const result = { ...peek(state), token: draw(id) }
+    const result = { ...peek(state), token: draw() }
     state.chain.push([id, result.token])
     state.ballast.delete(result.token % 7)
     // Make some changes large enough to need several log entries, and the snapshot large enough to need several slices.
@@ -78,21 +78,16 @@ it.each(Array.from({ length: COUNT }, (_, at) => FIRST + at))(
   { timeout: 120_000 },
   async (seed) => {
     const random = new SeededRandom(seed)
-    // With an even seed, the cluster switches to replicating changes under load. Until then, commands must be deterministic.
-    let [isHeldBack, randomFromId] = [seed % 2 === 0, seed % 2 === 0 ? Infinity : 0]
-    const simulation = await simulate<State>(() => programWith((id) => (id > randomFromId ? random.int(1e9) : id)), {
+    const simulation = await simulate<State>(() => programWith(() => random.int(1e9)), {
       seed,
       size: seed % 3 === 0 ? 5 : 3,
-      isHeldBack: () => isHeldBack,
       network: { lossRate: 0.02, tailMs: 20 },
       limits: { maxCommandBytes: 16_000 },
       snapshots: { maxLogBytes: 100_000, trailingEntries: 0 },
     })
-    const { cluster, instance } = simulation
+    const { cluster } = simulation
     const { history, tokens, unexpected, begin } = clientsOf(simulation, random)
     for (let round = 0; round < 16; round++) {
-      isHeldBack &&= round < 3
-      if (instance(1).machine.data.mode === 'changes') randomFromId = Math.min(randomFromId, Math.max(0, ...history.keys()))
       const [victim, fault] = [random.int(3) === 0 ? await simulation.follower() : await cluster.leader(), random.int(4)]
       const others = cluster.members.filter((member) => member !== victim)
       for (let step = 0; step < 24; step++) {
@@ -117,7 +112,6 @@ it.each(Array.from({ length: COUNT }, (_, at) => FIRST + at))(
     for (const other of rest) expect(other).toEqual(state)
     const chain = new Map(state?.chain)
     expect([unexpected, simulation.errors, simulation.keptAside]).toEqual([[], [], []])
-    expect(randomFromId).toBeLessThan(Infinity)
     expect(tokens.size).toBeGreaterThan(30)
     expect(chain.size, 'a command took effect twice').toBe(state?.chain.length)
     for (const [id, token] of tokens) expect(chain.get(id)).toBe(token)

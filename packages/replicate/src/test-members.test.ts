@@ -146,10 +146,10 @@ describe('a migration and a new field', () => {
 })
 
 describe('a new key of initial', () => {
-  it('is added however it is spelled, and while a top-level field goes', async () => {
-    const cluster = await single({ old: 0, stock: { a: 1 } })
+  it('is added however it is spelled, and while a field of another type goes', async () => {
+    const cluster = await single({ old: '', stock: { a: 1 } })
     const initial = { visits: 0, stock: { a: 1, '4006381333931': 5 } }
-    expect(await (await cluster.deploy({ initial, commands })).read(whole)).toEqual({ old: 0, ...initial })
+    expect(await (await cluster.deploy({ initial, commands })).read(whole)).toEqual({ old: '', ...initial })
   })
 
   it.each([(name: string) => ({ admins: { root: true, [name]: true } }), (name: string) => ({ [name]: 'admin' })])(
@@ -161,23 +161,27 @@ describe('a new key of initial', () => {
     },
   )
 
-  it.each([
-    [0, 1],
-    ['', 0],
-  ])('at the top level is logged if a field of its type goes (%j)', async (next, warnings) => {
-    const cluster = await (await single({ list: [], old: 1 })).deploy({ initial: { list: [], next }, commands })
-    expect(await cluster.read(whole)).toEqual({ list: [], old: 1, next })
-    expect(cluster.warnings).toEqual(Array(warnings).fill(expect.stringContaining('state.next was added as another field left')))
+  it('at the top level is withheld if a field of its type goes, so that a renamed counter does not start again', async () => {
+    const before = { initial: { orders: [], nextId: 1 }, commands: { order: (state: { nextId: number }) => state.nextId++ } }
+    const renamed = {
+      initial: { orders: [], nextOrderId: 1 },
+      commands: { order: (state: { nextOrderId: number }) => state.nextOrderId++ },
+    }
+    const cluster = await testCluster({ size: 1, ...before })
+    await cluster.commands.order()
+    await expect(cluster.deploy(renamed)).rejects.toThrow('state.nextOrderId')
+    await expect(cluster.commands.order()).rejects.toMatchObject({ code: 'FEATURE_UNAVAILABLE' })
+    const rename = (state: Record<string, unknown>) => [(state['nextOrderId'] = state['nextId']), delete state['nextId']]
+    expect(await (await cluster.deploy({ ...renamed, migrations: { rename } })).commands.order()).toBe(2)
   })
 
   it.each([
-    ['at the top level', () => ({ n: 0, [crypto.randomUUID()]: 'admin' }), 1],
-    ['at the top level, where the first change may be a new variable', () => ({ n: 0, [`u${Math.random()}`]: 'admin' }), 2],
-    ['in an object', () => ({ users: { root: 'owner', [`u${Math.random()}`]: 'admin' } }), 1],
-  ])('does not pile up if each member generates it beside a fixed one: %s', async (_, seed, admins) => {
+    ['at the top level', () => ({ n: 0, [`u${Math.random()}`]: 'admin' })],
+    ['in an object', () => ({ users: { root: 'owner', [`u${Math.random()}`]: 'admin' } })],
+  ])('does not pile up if each member generates it beside a fixed one: %s', async (_, seed) => {
     const cluster = await testCluster({ initial: seed(), commands })
     for (const id of [1, 2, 3, 1]) await cluster.deploy({ initial: seed(), commands }, { members: [id] }).catch(() => undefined)
-    expect(JSON.stringify(await cluster.read(whole)).match(/admin/g)).toHaveLength(admins)
+    expect(JSON.stringify(await cluster.read(whole)).match(/admin/g)).toHaveLength(1)
     expect(cluster.status(1).missingFields).toHaveLength(1)
   })
 
