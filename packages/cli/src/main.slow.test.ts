@@ -3,9 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { DiskBackend } from '@balsa/host/internal'
 import type { KeyValue } from '@balsa/kv'
 import { SessionStore } from '@balsa/kv/internal'
-import { GrpcCode } from '@balsa/proto/grpc-code'
 import { BalsaError } from '@balsa/raft'
-import { GrpcError } from '@balsa/server/internal'
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../node/src/connect.js'
@@ -238,14 +236,8 @@ describe('endpoint defrag', () => {
     for (const { afterBytes } of rows) expect(afterBytes).toBeGreaterThan(0)
   })
 
-  // Members up to 0.5.0 sent this status without a hint.
-  const earlier = (text: string) => new GrpcError(GrpcCode.FAILED_PRECONDITION, `etcdserver: ${text}`)
-
-  it.each([
-    new BalsaError('UNAVAILABLE', 'a text that balsactl does not know'),
-    earlier('not enough free disk space to rewrite the data files'),
-    earlier('the data file was not copied: no room'),
-  ])('gives a hint when a member lacks the disk space: $message', async (refusal) => {
+  it('gives a hint when a member lacks the disk space', async () => {
+    const refusal = new BalsaError('UNAVAILABLE', 'a text that balsactl does not know')
     const { message } = refusal
     const defragment = vi.spyOn(DiskBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
     onTestFinished(() => defragment.mockRestore())

@@ -169,18 +169,18 @@ describe('DurableStorage on a real disk', () => {
     const storage = await DurableStorage.open(optionsIn(path))
     await writeEntries(storage, 1, 500)
     await storage.close()
-    const second = join(path, 'wal-0000000000000002.log')
+    const second = join(path, 'wal-0000000000000002.wal')
     const descriptor = fs.openSync(second, 'r+')
     fs.writeSync(descriptor, Uint8Array.of(0xff, 0xfe, 0xfd), 0, 3, 5000)
     fs.closeSync(descriptor)
     await expect(DurableStorage.open(optionsIn(path))).rejects.toMatchObject({
       code: 'CORRUPT',
-      message: expect.stringMatching(/wal-0000000000000002\.log.*byte \d+/),
+      message: expect.stringMatching(/wal-0000000000000002\.wal.*byte \d+/),
     })
     fs.rmSync(second)
     await expect(DurableStorage.open(optionsIn(path))).rejects.toMatchObject({
       code: 'MISSING_SEGMENT',
-      message: expect.stringContaining('wal-0000000000000002.log'),
+      message: expect.stringContaining('wal-0000000000000002.wal'),
     })
   })
 

@@ -123,7 +123,7 @@ describe('limits and bad commands', () => {
     const [format = 0] = encodeCommand(put('k', 'v'))
     expect(machine.applyAtOnce([entry(1, Uint8Array.of(format, 4, 0, 99))])).toEqual([{ type: 'refused', code: 'INVALID' }])
     expect(machine.applyAtOnce([entry(2, new Uint8Array(0))])).toEqual([{ type: 'refused', code: 'INVALID' }])
-    expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(format + 1, 4))]))).toBe('NEWER_VERSION')
+    expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(99, 4))]))).toBe('NEWER_VERSION')
     expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(format, 200))]))).toBe('NEWER_VERSION')
   })
 

@@ -158,7 +158,7 @@ describe('the Balsa protocol', () => {
     expect(made.responses[0]).toEqual({
       type: 'welcome',
       welcome: {
-        protocol: 1,
+        protocol: 3,
         clusterId: 7,
         memberId: 8,
         leaderAddress: '127.0.0.1:9',
@@ -294,12 +294,15 @@ describe('bad input', () => {
     expect(cut('malformed') + cut('version')).toBe(1)
   })
 
-  it('reports both protocol version ranges when they do not overlap', async () => {
+  it.each([
+    { protocol: { min: 1, max: 2 }, text: /3 to 3.*1 to 2: upgrade the client/ },
+    { protocol: { min: 7, max: 9 }, text: /3 to 3.*7 to 9: upgrade the members/ },
+  ])('names both ranges, and who must upgrade, to a client of protocol $protocol', async ({ protocol, text }) => {
     const made = await client(await open())
-    made.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 7, max: 9 } }))
+    made.send(CLIENT_MAGIC, frames({ type: 'hello', protocol }))
     await made.closed
     expect(made.responses).toMatchObject([
-      { type: 'error', id: 0, error: { code: 'VERSION_MISMATCH', message: expect.stringMatching(/1 to 3.*7 to 9/) } },
+      { type: 'error', id: 0, error: { code: 'VERSION_MISMATCH', message: expect.stringMatching(text) } },
     ])
   })
 

@@ -194,7 +194,7 @@ describe('puts', () => {
     await refuses(put({ key: b('a'), ignoreValue: true }), 'keyNotFound')
     await refuses(put({ key: b('a'), ignoreLease: true }), 'keyNotFound')
     await refuses(put({ key: b('a'), lease: 9n }), 'leaseNotFound')
-    expect(await refusal(put({ key: b('a'), value: new Uint8Array(1536 * 1024) }))).toEqual([
+    expect(await refusal(put({ key: b('a'), value: new Uint8Array(11 * 1024 * 1024) }))).toEqual([
       3,
       expect.stringMatching(/^etcdserver: request is too large \(.*(limit|too long)/),
     ])
