@@ -134,20 +134,6 @@ describe('Replica.open', () => {
     await Promise.all(initial.map((replica) => replica.close()))
   })
 
-  it('uses the extensions .log and .snapshot once the cluster version excludes earlier releases', async () => {
-    const first = await Replica.open({ ...alone(), maxClusterVersion: 3 })
-    await first.waitFor('is-leader')
-    await first.propose(Uint8Array.of(5))
-    await first.takeSnapshot()
-    first.setMinClusterVersion(3)
-    await first.close()
-    await using again = await Replica.open(alone())
-    await again.waitFor('is-leader')
-    expect(again.query(null)).toBe(5)
-    const names = (await readdir(alone().dataDir)).sort()
-    expect(names.flatMap((name) => /\.(?:snap.*|log|wal)$/.exec(name) ?? [])).toEqual(['.snapshot', '.log'])
-  })
-
   it('fails on corrupt storage if stateMachine is an object, and repairs it if stateMachine is a factory', async () => {
     const first = await Replica.open(alone())
     await first.waitFor('is-leader')

@@ -77,7 +77,7 @@ export const lifecycle = [
   {
     key: 'LA1',
     title: 'a member sends only on connections that it has dialed',
-    patches: [['raft/wire/handshake', "hasRule(version, 'reverseConnections')", 'false']],
+    patches: [['sim/network/dialing', 'commonVersion(ours, theirs) !== null', 'false']],
     swarm: ['addresses'],
   },
   {

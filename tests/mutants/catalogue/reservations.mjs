@@ -79,12 +79,6 @@ export const reservations = [
     tests: OF_CLUSTER,
   },
   {
-    key: 'RV12',
-    title: 'a member of an earlier release gets a read mode that it does not know',
-    patches: [['client/requests', 'protocol < YIELDING_PROTOCOL', 'false']],
-    tests: ['packages/client/src/requests.test.ts'],
-  },
-  {
     key: 'RV13',
     title: 'an update waits for a reservation until its deadline',
     patches: [[ROUND, 'patienceMs >= MAX_RESERVATION_MS', 'true']],

@@ -109,7 +109,7 @@ export const service = [
   {
     key: 'S17',
     title: 'an admin change is authorized before the leader has caught up',
-    patches: [['service/admin/admin-router', 'if (decidesHere &&', 'if (false &&']],
+    patches: [['service/admin/admin-router', "if (leaderId === id && principal !== ''", "if (false && principal !== ''"]],
     swarm: [],
     tests: ['packages/service/src/admin/admin-router.test.ts'],
   },

@@ -15,12 +15,6 @@ export const storeRules = [
     tests: ['packages/kv/src/api/calls/write-queue.slow.test.ts'],
   },
   {
-    key: 'O3',
-    title: 'writes to an older cluster do not wait for the previous batch',
-    patches: [['kv/api/calls/write-queue', 'backend.checksOrder === false', 'false']],
-    tests: ['packages/service/src/write-order.slow.test.ts'],
-  },
-  {
     key: 'O4',
     title: 'a range shows expired keys that wait for their deletion',
     patches: [['machine/mvcc/walks', 'entries.length > 1 && !this.#expiry.hasBacklog', 'true']],
@@ -85,7 +79,7 @@ export const storeRules = [
   {
     key: 'O9',
     title: 'a call of replicate runs before the one that its member made earlier',
-    patches: [['replicate/executor', 'isNew && request.isUnordered !== true', 'false']],
+    patches: [['replicate/executor', 'isNew && lastQueued', 'false && lastQueued']],
     swarm: ['deploy'],
     tests: ['packages/replicate/src/order.test.ts'],
   },

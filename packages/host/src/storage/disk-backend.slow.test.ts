@@ -35,17 +35,6 @@ describe('DiskBackend conforms to Backend', () => {
   for (const { name, run } of backendConformance(fixture, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
 })
 
-it('works on a file system without synchronous reads', async () => {
-  const older = new NodeFileSystem()
-  older.open = async (path, mode) => Object.defineProperty(await fileSystem.open(path, mode), 'readSync', { value: undefined })
-  const { backend, reopen, dispose } = await fixture({ fileSystem: older })
-  const value = new Uint8Array(5000).fill(7)
-  backend.write(1, (batch) => batch.put('current', 'k', value))
-  await backend.flush()
-  expect([backend.get('current', 'k'), (await reopen()).get('current', 'k')]).toEqual([value, value])
-  await dispose()
-})
-
 describe.each([
   { what: 'key', key: 'balance: 100', value: 'v' },
   { what: 'small value', key: 'k', value: 'balance: 100' },

@@ -1,9 +1,7 @@
-import { connect, createServer, type Server, type Socket } from 'node:net'
 import { Client } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom } from '@balsa/host'
 import { dialerFor } from '@balsa/host/internal'
 import { keyFromString, PLAIN_RANGE, type RangeQuery, type WriteCommand } from '@balsa/machine/internal'
-import { freePorts } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
 import type { Member } from './member.js'
@@ -83,36 +81,5 @@ describe('forwarding between real members', () => {
     expect(rounds()).toBe(before)
     await post(follower, 'kv/range', { key: 'aw==' })
     expect(rounds(), 'a linearizable read is counted').toBeGreaterThan(before)
-  })
-
-  it('at cluster version 1, abandons a write forwarded to an unresponsive leader once a new leader is elected', async () => {
-    // Each member is reached through its own proxy, which can drop traffic without closing the connection.
-    const silent = new Set<number>()
-    const lines: Server[] = []
-    const sockets: Socket[] = []
-    const ports = await freePorts(3)
-    const line = (at: number): Server =>
-      createServer((from) => {
-        const [host = '', port = ''] = (cluster.members[at]?.clientAddress ?? '').split(':')
-        const to = connect(Number(port), host)
-        sockets.push(from, to)
-        from.on('data', (data) => silent.has(at) || to.write(data)).on('error', () => undefined)
-        to.on('data', (data) => silent.has(at) || from.write(data)).on('error', () => undefined)
-      }).listen(ports[at], '127.0.0.1')
-    cluster = await MemberCluster.start(3, (at) => ({ maxClusterVersion: 1, advertiseClient: `127.0.0.1:${ports[at]}` }))
-    for (const at of [0, 1, 2]) lines.push(line(at))
-    await cluster.ready()
-    const untilMs = performance.now() + 3_600_000
-    const old = cluster.leader()
-    const follower = cluster.follower()
-    await eventually(() => follower.status().leaderAddress !== '')
-    expect(await follower.store.execute(put, { untilMs })).toMatchObject({ type: 'written' })
-    silent.add(cluster.members.indexOf(old))
-    const lost = follower.store.execute(put, { untilMs })
-    while (old.status().role === 'leader') await old.replica.transferLeadership(null).catch(() => undefined)
-    await expect(lost).rejects.toThrow(expect.objectContaining({ code: 'OUTCOME_UNKNOWN' }))
-    expect(await follower.store.execute(put, { untilMs })).toMatchObject({ type: 'written' })
-    for (const socket of sockets) socket.destroy()
-    for (const server of lines) server.close()
   })
 })
