@@ -107,7 +107,7 @@ test(`upgrade three members from ${PREVIOUS}, and roll back`, async (t) => {
   const runs = (/** @type {RegExp} */ pattern) =>
     until(async () => pattern.test(await run('curl -s http://127.0.0.{1,2,3}:2379/status || true')), { what: String(pattern) })
   const runsAt = (/** @type {number} */ version) => runs(new RegExp(`("clusterVersion": ?${version}.*){3}`, 's'))
-  await run(`${old}\nbalsad --version # prints balsad ${PREVIOUS}\n${THREE_MEMBERS}`)
+  await run(`${old}\nbalsad --version | sed -n 1p # prints balsad ${PREVIOUS}\n${THREE_MEMBERS}`)
   await runs(/("ready": ?true.*){3}/s)
   await run(ON_PATH + codeOf('docs/upgrading.md', 'sh', 0))
   await runsAt(clusterVersionOf(PREVIOUS))
