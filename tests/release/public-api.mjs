@@ -19,13 +19,19 @@ export async function publicApi(checkout) {
   const { main } = await load('cli/dist/main.js')
   return new Map([
     ...exportsOf(checkout),
-    ['entry points', readdirSync(join(checkout, 'packages/balsa/dist/bundle')).filter((name) => /\.d\.c?ts$/.test(name))],
+    ['entry points', entryPointsOf(checkout)],
     ...Object.entries(ERROR_FAMILIES).map(([code, family]) => /** @type {Item} */ ([`error ${code}`, [family]])),
     ['balsad', [...FLAG_NAMES]],
     ...(await commandsOf(main, [])),
     ...protocolOf(await load('proto/dist/index.js')),
   ])
 }
+
+/** The modules that users of the `balsa` package can import. @param {string} checkout */
+const entryPointsOf = (checkout) =>
+  readdirSync(join(checkout, 'packages/balsa/dist/bundle'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.d.ts') && !path.startsWith('types/'))
+    .map((path) => `balsa/${path.replace('.d.ts', '')}`)
 
 /** @param {string} checkout @returns {Item[]} */
 function exportsOf(checkout) {

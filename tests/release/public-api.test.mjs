@@ -14,6 +14,9 @@ const REMOVED = [
   '@balsa/server Member: credentials/2',
   '@balsa/server/grpc GrpcCode',
   'balsa Member: credentials/2',
+  'entry points: balsa/kv/conformance',
+  'entry points: balsa/server/grpc',
+  'entry points: balsa/sim/lab',
 ]
 /** The members that this release newly requires in an options type or a port, on the same terms. */
 const REQUIRED = []
