@@ -32,7 +32,7 @@ async function addVisits(old, opened) {
 
 /** Leaves a dead, a running, a waiting and three delayed jobs, and a schedule. */
 async function addJobs(opened) {
-  const queue = opened.queue('q', { attempts: 1 })
+  const queue = opened.queue('q', { attempts: 1, keepDeadMs: LASTING_MS })
   await queue.add('dead')
   await queue.add('running', { group: 'g' })
   await new Promise((running) => {
