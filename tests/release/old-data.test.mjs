@@ -1,9 +1,12 @@
 /** The directories, backups and exports of each release's `balsad` open without loss. */
 import assert from 'node:assert/strict'
 import { createHmac, randomBytes } from 'node:crypto'
-import { readdirSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { crc32, NodeFileSystem } from '@balsa/host'
+import { formatId } from '@balsa/raft'
+import { surveyStore } from '@balsa/raft/internal'
 import { connect } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { HOST } from '../support/ports.mjs'
@@ -61,6 +64,22 @@ describe('a member with users and leases', { concurrency: 2 }, () => {
     })
   }
 })
+
+for (const release of ['0.2.0', '0.3.0']) {
+  test(`${release}: salvage reads a directory that still has its old file names`, async (t) => {
+    const { cluster, directory, member } = await memberOn(t, release, 'member', 'killed')
+    await succeed(cluster, 'salvage', join(directory, 'salvaged'), '--data-dir', member.dataDir)
+    assert.ok(readFileSync(join(directory, 'salvaged')).includes('only the log has this value'))
+  })
+
+  test(`${release}: recover keeps the log of a directory that still has its old file names`, async (t) => {
+    const { cluster, expected, member } = await memberOn(t, release, 'member', 'killed')
+    const { identity } = await surveyStore({ fileSystem: new NodeFileSystem(), directory: member.dataDir, crc32 })
+    await succeed(cluster, 'recover', '--force', '--data-dir', member.dataDir, '--yes', formatId(identity.clusterId))
+    await startUpgraded(cluster)
+    await useWithUsers(cluster, expected.killed)
+  })
+}
 
 test('imports the export of each release', async (t) => {
   const cluster = await startCluster(t, { size: 1 })
