@@ -168,13 +168,11 @@ it.each([false, true])(
   },
 )
 
-it("warns once of an add with BullMQ's three arguments", async () => {
+it("refuses an add with BullMQ's three arguments", async () => {
   const site = new Deployment(undefined, 1)
   const add = site.start().store.queue('q').add as (...given: unknown[]) => Promise<unknown>
   await site.done(add('cleanup', { delayMs: 1000 }))
-  expect(site.warnings).toEqual([])
-  await site.done(Promise.all([1, 2].map(() => add('cleanup', {}, { delay: 1000 }))))
-  expect(site.warnings).toEqual([expect.stringContaining('ignores a third argument')])
+  await expect(add('cleanup', {}, { delay: 1000 })).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('name') })
 })
 
 it("a job's crashes are counted even if the previous job of its group was cancelled", async () => {

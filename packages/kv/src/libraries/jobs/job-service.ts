@@ -35,7 +35,6 @@ export class JobService {
   readonly #additions: Additions
   #isClosing = false
   #isClosed = false
-  #hasSeenThirdArgument = false
 
   constructor(environment: MultiStepEnvironment, ports: JobPorts = {}) {
     this.#environment = new JobEnvironment(environment, ports)
@@ -106,7 +105,7 @@ export class JobService {
     return {
       name: layout.name,
       add: async (data, jobOptions = {}, third?: unknown) => {
-        if (third !== undefined) this.#warnOfThirdArgument(layout)
+        if (third !== undefined) throw nameFirst(layout)
         const job = newJob(environment, 'add', data, jobOptions)
         if (this.#isClosed) throw closed()
         return await this.#additions.add(layout, job, jobOptions)
@@ -128,15 +127,6 @@ export class JobService {
       retry: (id, call) => inTurn(retry(id), call, (manager) => manager.retry(id)),
       cancel: (id, call) => inTurn(change(id), call, (manager) => manager.cancel(id)),
     }
-  }
-
-  /** BullMQ's `add` takes a name first. Earlier releases accepted such a call, so it is not refused. */
-  #warnOfThirdArgument({ name }: Layout): void {
-    if (this.#hasSeenThirdArgument) return
-    this.#hasSeenThirdArgument = true
-    this.#environment.ports.warn?.(
-      `queue ${name}: add takes (data, options), and ignores a third argument. Put a job's name into its data.`,
-    )
   }
 
   #work(create: () => QueueWorker): QueueWorker {
@@ -187,3 +177,7 @@ export class JobService {
 }
 
 const closed = (): BalsaError => new BalsaError('STOPPED', 'the store is closed')
+
+/** BullMQ's `add` takes a name first. Accepting that call would store the name as the job's data, and drop its options. */
+const nameFirst = ({ name }: Layout): BalsaError =>
+  new BalsaError('INVALID', `queue ${name}: add takes (data, options), and no third argument`, { hint: "Put a job's name into its data." })
