@@ -53,9 +53,7 @@ const flags = readFlags(import.meta.url, {
 })
 const [rounds, warmUpSeconds] = [wholeNumber('rounds', flags.rounds, 1), wholeNumber('warm-up', flags['warm-up'], 1)]
 const clientCount = flags.clients === undefined ? 0 : wholeNumber('clients', flags.clients, IDS.length)
-/** Releases before 0.6.0 lack the calls of the adapters' workloads, so `--beside` leaves those out of the default. */
-const defaults = flags.beside === undefined ? `${ALL},${OF_ADAPTERS}` : ALL
-const [workloads, names] = [(flags.only ?? defaults).split(','), flags.sides.split(',')]
+const [workloads, names] = [(flags.only ?? `${ALL},${OF_ADAPTERS}`).split(','), flags.sides.split(',')]
 if (!workloads.every((workload) => /^(put|get|ttl|lock|mixed|busy|mirror|limit|session|message):[1-9]\d*$/.test(workload)))
   refuse(`--only takes workloads such as ${ALL},${OF_ADAPTERS}`)
 if (!names.every((name) => SIDES.split(',').includes(name))) refuse(`--sides takes some of ${SIDES}`)

@@ -14,7 +14,7 @@
  *                  two replicas, an fsync for each write, and WAITAOF) and default (Valkey);
  *                  on request also shared (three instances on one directory), and one instance: shared-alone, single (an unshared
  *                  single node) or durable-alone (Valkey with an fsync for each write); Balsa's sides are compared with the later ones
- *   --beside DIR   add another built checkout, from 0.6.0 on, with its defaults; as a single node if single is listed
+ *   --beside DIR   add another built checkout, with its defaults; as a single node if single is listed
  *   --rounds N     turns for each load and side (5)
  *   --seconds N    the length of a turn (2)
  *   --warm-up N    calls of warm-up for each side, for pages and for broadcasts; other work gets a fifth (20000)

@@ -67,13 +67,13 @@ describe('status', () => {
     expect(err).toMatch(/\nwarning: the state of n2 differs from another member's at index 5/)
   })
 
-  it('shows the cluster version, and names a 0.1.0 member that blocks its upgrade', async () => {
+  it('shows the cluster version, and names a member that blocks its upgrade', async () => {
     const [a = 0, b = 0] = await freePorts(2)
-    const upgraded = await serve(a, JSON.stringify(report('n1', [], { role: 'leader', clusterVersion: 1, maxClusterVersion: 2 })))
-    const old = await serve(b, JSON.stringify(report('n2', [])))
-    expect((await run(['status', '--endpoints', upgraded], { terminal: true })).err).toBe('cluster version 1\n')
+    const upgraded = await serve(a, JSON.stringify(report('n1', [], { role: 'leader', clusterVersion: 7, maxClusterVersion: 8 })))
+    const old = await serve(b, JSON.stringify(report('n2', [], { clusterVersion: 7, maxClusterVersion: 7 })))
+    expect((await run(['status', '--endpoints', upgraded], { terminal: true })).err).toBe('cluster version 7\n')
     expect((await run(['status', '--endpoints', `${upgraded},${old}`])).err).toBe(
-      'cluster version 1; version 2 is not supported or allowed by n2\n',
+      'cluster version 7; version 8 is not supported or allowed by n2\n',
     )
   })
 

@@ -69,8 +69,8 @@ export class ScriptedMember {
   greeting: Uint8Array | null = null
   /** The member accepts connections but never responds. */
   isSilent = false
-  /** The epoch id that identifies the member's history. Null simulates a 0.1.0 member, which has no epochs. */
-  epochId: number | null = 1
+  /** The epoch id that identifies the member's history. */
+  epochId = 1
 
   constructor(cluster: ScriptedCluster, endpoint: string) {
     this.cluster = cluster
@@ -177,9 +177,7 @@ export class ScriptedMember {
       leaderAddress: this.hint(),
       maxFrameBytes: MAX_CLIENT_FRAME_BYTES,
       maxInFlight: 10_000,
-      ...(this.epochId === null
-        ? {}
-        : { cluster: { version: MAX_CLUSTER_VERSION, maxVersion: MAX_CLUSTER_VERSION, epoch: { number: 1, id: this.epochId } } }),
+      cluster: { version: MAX_CLUSTER_VERSION, maxVersion: MAX_CLUSTER_VERSION, epoch: { number: 1, id: this.epochId } },
       ...this.welcome,
     }
     this.reply(connection, { type: 'welcome', welcome })
@@ -289,7 +287,7 @@ export class ScriptedCluster {
   }
 
   /** Simulates a re-created cluster: all members restart with empty state and the same cluster id. */
-  recreate(epochId: number | null): void {
+  recreate(epochId: number): void {
     this.machine = new KvStateMachine()
     this.#index = 0
     this.#beginEpoch()

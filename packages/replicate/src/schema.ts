@@ -1,5 +1,4 @@
 /** Computes the `Schema` that a deploy records. */
-import { hasRule } from '@balsa/raft/internal'
 import type { Schema } from './entries.js'
 import { type Field, findField, idOf, typeOf } from './fields.js'
 import type { FieldPlan } from './new-fields.js'
@@ -63,7 +62,8 @@ export function nextSchema(last: Schema, deploy: Deploy): Schema {
     version: program.version,
     withheld: withheldAfter(last, deploy, types),
     clusterVersion,
-    ...(hasRule(clusterVersion, 'fieldHistory') && { types, removedBy: removalsAfter(last, deploy, new Set(kept)) }),
+    types,
+    removedBy: removalsAfter(last, deploy, new Set(kept)),
   }
 }
 

@@ -4,8 +4,8 @@ import { ServiceCluster } from './service-cluster.test-support.js'
 const WRITES = 200
 
 describe.each([
-  ['cluster version 4', [4, 4, 4]],
-  ['a mixed deploy', [4, 3, 3]],
+  ['the newest release', [8, 8, 8]],
+  ['a mixed deploy', [8, 7, 7]],
 ])('write order across a leader failure with %s', (_, versions) => {
   it.each(['embedded', 'connected'] as const)('applies the writes of one %s store in call order', async (kind) => {
     const cluster = await ServiceCluster.start(versions)

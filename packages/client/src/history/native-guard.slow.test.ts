@@ -7,19 +7,14 @@ const next = (events: AsyncIterable<unknown>): Promise<unknown> => events[Symbol
 const aborted = (signal: AbortSignal): Promise<never> =>
   new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
 
-async function started(epochId: number | null): Promise<{ cluster: ScriptedCluster; client: Client }> {
+async function started(): Promise<{ cluster: ScriptedCluster; client: Client }> {
   const cluster = new ScriptedCluster()
-  cluster.recreate(epochId)
   const client = cluster.client()
   await cluster.settle(client.put('x', '1'))
   return { cluster, client }
 }
 
-describe.each([
-  ['with epochs', 1, 2],
-  ['of 0.1.0 members', null, null],
-  ['with epochs, replaced by 0.1.0 members', 1, null],
-])('a re-created cluster %s', (_name, before, after) => {
+describe('a re-created cluster', () => {
   const waits: Record<string, (client: Client) => Promise<unknown>> = {
     watch: (client) => next(client.watch('k')),
     lease: async (client) => aborted((await client.lease(3_600_000)).signal),
@@ -32,10 +27,10 @@ describe.each([
   }
 
   test.each(Object.entries(waits))('fails a pending %s with CLUSTER_MISMATCH within seconds', async (_wait, wait) => {
-    const { cluster, client } = await started(before)
+    const { cluster, client } = await started()
     const waiting = wait(client)
     await cluster.settle(new Promise<void>((resolve) => void cluster.clock.setTimer(500, resolve)))
-    cluster.recreate(after)
+    cluster.recreate(2)
     expect(await cluster.outcome(waiting)).toBe(MISMATCH)
     expect(cluster.clock.now()).toBeLessThan(7000)
     await expect(client.get('x')).rejects.toMatchObject({ code: 'CLUSTER_MISMATCH' })
@@ -43,8 +38,8 @@ describe.each([
   })
 
   test('sends no write to a re-created cluster, even if its revision is higher', async () => {
-    const { cluster, client } = await started(before)
-    cluster.recreate(after)
+    const { cluster, client } = await started()
+    cluster.recreate(2)
     const other = cluster.client()
     for (const key of ['y', 'z']) await cluster.settle(other.put(key, 'b'))
     expect(await cluster.outcome(client.put('owner', 'a'))).toBe(MISMATCH)
@@ -52,39 +47,17 @@ describe.each([
   })
 
   test('reports OUTCOME_UNKNOWN for a write that the cluster received before its re-creation', async () => {
-    const { cluster, client } = await started(before)
+    const { cluster, client } = await started()
     cluster.script((request) => (request.type === 'write' ? 'executeMutely' : 'serve'))
     const put = client.put('k', 'v')
     await cluster.clock.advanceAsync(50)
-    cluster.recreate(after)
+    cluster.recreate(2)
     expect(await cluster.outcome(put)).toBe('OUTCOME_UNKNOWN unknown')
   })
 })
 
-test('does not reuse its session id on a re-created 0.1.0 cluster with an identical history', async () => {
-  const { cluster, client } = await started(null)
-  cluster.recreate(null)
-  const other = cluster.client()
-  await cluster.settle(other.put('x', '1'))
-  await cluster.settle(other.put('owner', 'b', { ifAbsent: true }))
-  expect(await cluster.outcome(client.put('owner', 'a', { ifAbsent: true }))).toBe('COMPARE_FAILED refused')
-  await cluster.settle(client.close())
-  await cluster.settle(other.put('after', 'b'))
-  expect(cluster.value('after')).toBe('b')
-})
-
-test('applies a write once across a leader change on 0.1.0 members', async () => {
-  const { cluster, client } = await started(null)
-  cluster.member('a:1').script = () => {
-    cluster.clock.defer(() => (cluster.leader = 'c:1'))
-    return 'executeAndBreak'
-  }
-  await cluster.settle(client.append('x', '2'))
-  expect(cluster.value('x')).toBe('12')
-})
-
 test('sends no request to an endpoint of another cluster and keeps running, even while its own cluster has no leader', async () => {
-  const { cluster, client } = await started(1)
+  const { cluster, client } = await started()
   cluster.member('b:1').epochId = 9
   cluster.leader = null
   const put = client.put('k', 'v', { deadlineMs: Infinity })

@@ -37,7 +37,7 @@ it.each([
   expect(await findRebuildSource(await locateFiles({ ...OPTIONS, fileSystem: await written(bytes, first) }))).toBe(source)
 })
 
-it('a power loss during a reset leaves the old log intact, or an empty log that release 0.1.0 cannot open', async () => {
+it('a power loss during a reset leaves the old log intact, or an empty log with its voting restrictions', async () => {
   const disk = await written(6, 6)
   const moments: MemoryFileSystem[] = []
   disk.beforeOperation = () => void moments.push(disk.fork())
@@ -47,7 +47,6 @@ it('a power loss during a reset leaves the old log intact, or an empty log that 
   for (const [seed, fileSystem] of [...moments, disk.fork()].entries()) {
     const random = new SeededRandom(seed)
     fileSystem.crash('torn', random)
-    const opensInRelease = fileSystem.contents('/data/identity').length === 40
     const repair = new SelfRepair({
       ...OPTIONS,
       fileSystem,
@@ -57,7 +56,7 @@ it('a power loss during a reset leaves the old log intact, or an empty log that 
       onEvent: () => undefined,
     })
     const { lastIndex, hardState, voteFloor = 0 } = (await repair.open(() => openStorage(fileSystem))).recovered
-    outcomes.add(`last ${lastIndex}, term ${hardState.term}, vote ${hardState.votedFor}, floor ${voteFloor}, 0.1.0 ${opensInRelease}`)
+    outcomes.add(`last ${lastIndex}, term ${hardState.term}, vote ${hardState.votedFor}, floor ${voteFloor}`)
   }
-  expect([...outcomes]).toEqual(['last 9, term 1, vote null, floor 0, 0.1.0 true', 'last 0, term 3, vote 2, floor 3, 0.1.0 false'])
+  expect([...outcomes]).toEqual(['last 9, term 1, vote null, floor 0', 'last 0, term 3, vote 2, floor 3'])
 })

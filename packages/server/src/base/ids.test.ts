@@ -1,7 +1,7 @@
 import { SeededRandom } from '@balsa/raft'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { clusterIdOf, drawId, formatId, memberIdOf, parseId } from './ids.js'
+import { clusterIdOf, drawId, formatId, memberIdOf } from './ids.js'
 
 const initialMember = (name: string, port: number) => ({ name, address: `127.0.0.1:${port}` })
 
@@ -21,12 +21,11 @@ describe('ids', () => {
     expect(formatId(clusterIdOf('balsa-cluster', [initialMember('default', 2380)]))).toBe('99140fdd84ad')
   })
 
-  it('derives member IDs that are positive 48-bit integers and round-trip through text', () => {
+  it('derives member IDs that are positive 48-bit integers', () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (token, name) => {
         const id = memberIdOf(token, name)
         expect(id > 0 && id < 2 ** 48).toBe(true)
-        expect(parseId(formatId(id))).toBe(id)
       }),
     )
   })
@@ -41,8 +40,4 @@ describe('ids', () => {
 
   it('derives different member IDs for token "ab" with name "c" and token "a" with name "bc"', () =>
     expect(memberIdOf('ab', 'c')).not.toBe(memberIdOf('a', 'bc')))
-
-  it.each(['', '0', 'xyz', '-1', 'ffffffffffffffff', '1 '])('refuses %j as an ID', (text) =>
-    expect(() => parseId(text)).toThrow(/is not an id/),
-  )
 })

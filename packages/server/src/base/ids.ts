@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
-import { asMemberId, BalsaError, type MemberId } from '@balsa/raft'
-import { fromPublicId } from '@balsa/raft/internal'
+import { asMemberId, type MemberId } from '@balsa/raft'
 
 export { formatId } from '@balsa/raft'
 export { drawId } from '@balsa/service/internal'
@@ -26,12 +25,4 @@ export const memberIdOf = (token: string, name: string): MemberId => asMemberId(
 export function clusterIdOf(token: string, members: readonly FoundingMember[]): number {
   const lines = members.map(({ name, address }) => JSON.stringify([name, address]))
   return idOf(['cluster', token, ...lines.sort()])
-}
-
-/** The inverse of {@link formatId}. Throws INVALID for any other text. */
-export function parseId(text: string): number {
-  const id = /^[0-9a-f]{1,16}$/.test(text) ? Number(fromPublicId(BigInt(`0x${text}`))) : 0
-  if (!Number.isSafeInteger(id) || id === 0)
-    throw new BalsaError('INVALID', `${JSON.stringify(text)} is not an id: expected hexadecimal digits, as shown by balsactl status`)
-  return id
 }

@@ -3,7 +3,7 @@
  *
  * The leader first has its possible successors send a large ping to the other voters. If one reaches a quorum without the leader, and a
  * blocked voter too, the leader sends large pings itself. It steps down only if those reach no quorum. It therefore stays if a follower or
- * every link is at fault, or if only disks are slow. Members of releases before 0.10.0 send no large pings, and so are never successors.
+ * every link is at fault, or if only disks are slow.
  *
  *   balsa.raft.reachLarge   like balsa.raft.reach (reach.ts), but with large pings, and none to the caller
  *   balsa.raft.blocked      empty request, empty response: the caller's forwarded commands do not enter the log
