@@ -19,7 +19,7 @@ export interface MemberReport {
   readonly logBytes: number
   /** Free space on the data directory's disk. Null or absent if unknown. */
   readonly diskFreeBytes?: number | null
-  readonly storage: { readonly diskFull: boolean; readonly lastCorruption: string | null }
+  readonly storage?: { readonly diskFull: boolean; readonly lastCorruption: string | null }
   readonly ready: boolean
   readonly reason: string
   readonly stateHash: string

@@ -9,7 +9,7 @@ type State = { balance: number }
 async function bank() {
   const commands = {
     charge: (state: State, cents: number) => (state.balance -= cents),
-    returnsCall: () => handle.charge(10),
+    returnsCall: (): unknown => handle.charge(10),
     ignoresCall(state: State) {
       state.balance = 0
       void handle.charge(10)

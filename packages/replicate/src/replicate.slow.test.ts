@@ -77,7 +77,8 @@ describe('replicate', { timeout: 60_000 }, () => {
     await counter.commands.add(1)
     expect(counter.status().clusterVersion).toBe(6)
     await counter.close()
-    const held = await open({ ...place, maxClusterVersion: 6 }, { add })
+    const pinned = { ...place, maxClusterVersion: 6 }
+    const held = await open(pinned, { add })
     expect(await held.commands.add(1)).toBe(2)
   })
 

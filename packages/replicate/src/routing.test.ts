@@ -28,7 +28,7 @@ describe('during a deploy', () => {
     const refusal = { code: 'FEATURE_UNAVAILABLE', message: expect.stringContaining('migration "toCents"') }
     for (const member of [leader, second]) {
       await expect(deposit(member)).rejects.toMatchObject(refusal)
-      const read = cluster.call({ member }, 'DEADLINE', (_replica, call) => instance(member).read((state: State) => state.balance, call))
+      const read = cluster.call({ member }, 'UNAVAILABLE', (_replica, call) => instance(member).read((state: State) => state.balance, call))
       await expect(read).rejects.toMatchObject(refusal)
     }
     expect(await deposit(first)).toBe(1500)

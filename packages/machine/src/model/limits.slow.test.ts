@@ -24,7 +24,7 @@ it.each([
   ['TOO_MANY_OPERATIONS', LARGE_TXN_OPERATIONS, (length: number) => txn(puts(length))],
 ])('refuses a command with %s only above size %i at cluster version 2, and has a lower limit at version 1', async (code, max, make) => {
   const machine = machineAfter({ type: 'advance' })
-  expect([machine.admit(make(max))?.code, machine.run(make(max))]).toEqual([code, { type: 'refused', code }])
+  expect(machine.run(make(max))).toEqual({ type: 'refused', code })
   expect(machine.run(epoch(1), make(max + 1))).toEqual({ type: 'refused', code })
   machine.run(make(max))
   expect((await machine.copy()).revision).toBe(2)

@@ -11,6 +11,7 @@ const NOTHING: Effects = {
   commitIndex: null,
   restore: null,
   loads: [],
+  snapshotHandles: undefined,
   snapshotReads: [],
   snapshotChunks: [],
   proposals: [],

@@ -2,13 +2,14 @@ import type { Timer } from '@balsa/raft'
 import { type RequestHolder, UNCOUNTED_BYTES } from '@balsa/service/internal'
 import { Http2Code } from '../http2/errors.js'
 import type { FlatFields } from '../http2/hpack/decoder.js'
-import type { Http2Stream, Remote, StreamConsumer } from '../http2/stream.js'
+import type { Remote, StreamConsumer } from '../http2/stream.js'
 import type { MethodMetrics } from '../../base/metrics/grpc-metrics.js'
 import { checkedLength, MESSAGE_PREFIX_BYTES, MessageReader } from './message-reader.js'
 import { MessageQueue } from './message-queue.js'
 import { type MetadataEntry, type RequestMetadata, responseFields } from './metadata.js'
 import type { Method, StreamingCall } from './method.js'
 import type { CallHost } from './call-host.js'
+import type { CallWire } from './call-wire.js'
 import { CONTENT_TYPE, type RequestInfo, trailersOnly } from './request-info.js'
 import { encodeGrpcMessage, GrpcCode, GrpcError } from './status.js'
 
@@ -39,7 +40,7 @@ const cardinality = (text: string): GrpcError => new GrpcError(GrpcCode.INTERNAL
 /** One gRPC call. Delivers its requests to the handler and sends the responses and the status, over either HTTP/2 implementation. */
 export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   readonly #host: CallHost
-  readonly #wire: Http2Stream
+  readonly #wire: CallWire
   readonly #info: RequestInfo
   readonly #method: Method
   readonly #startMs: number
@@ -65,7 +66,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   #abort: AbortController | null = null
   #writable: { readonly resolve: () => void; readonly reject: (error: GrpcError) => void; readonly promise: Promise<void> } | null = null
 
-  constructor(host: CallHost, wire: Http2Stream, info: RequestInfo, method: Method) {
+  constructor(host: CallHost, wire: CallWire, info: RequestInfo, method: Method) {
     this.#host = host
     this.#wire = wire
     this.#info = info
