@@ -136,7 +136,7 @@ describe('large results', () => {
     await clock.settled(kv.rangeStream(decodeRangeRequest(encodeRangeRequest(all)), sink))
     const parts = sink.messages.map(({ rangeResponse }) => encodeRangeResponse(rangeResponse))
     expect(decodeRangeResponse(Buffer.concat(parts))).toEqual(await range(all))
-    expect([parts.length, turns.mock.calls.length]).toEqual([6, 5])
+    expect({ messages: parts.length, iterations: turns.mock.calls.length }).toEqual({ messages: 5, iterations: 5 })
   })
 
   it('refuses large reads while other responses use the whole memory budget', async () => {

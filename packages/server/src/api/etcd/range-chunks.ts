@@ -16,7 +16,7 @@ const CHUNK_PAIRS = 1000
 const isFiltered = ({ minModRevision, maxModRevision, minCreateRevision, maxCreateRevision }: RangeRequest): boolean =>
   minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0
 
-/** Passes each chunk to `send` and waits for it. Returns the result without entries. Rejects with GrpcError. */
+/** Passes each chunk but the last to `send`, and waits for it. Returns the result with the last chunk. Rejects with GrpcError. */
 export async function readInChunks(
   member: EtcdMember,
   request: RangeRequest,
@@ -35,17 +35,20 @@ export async function readInChunks(
     return resultOf(answer)
   }
   const limit = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit
-  let sent = 0
-  let more = true
-  for (let rest: KeyRange | null = request; rest !== null && more && sent < limit; ) {
-    const chunk = await read({ key: rest.key, rangeEnd: rest.rangeEnd, limit: Math.min(CHUNK_PAIRS, limit - sent), counted: false })
-    const last = chunk.entries.at(-1)
-    more = chunk.more
-    if (last === undefined) break
-    sent += chunk.entries.length
-    rest = restOf(request, keyFromString(last.key), request.descending)
-    await send(chunk.entries)
+  let rest: KeyRange = request
+  for (let sent = 0; ; ) {
+    const left = limit - sent
+    // A chunk that can reach the limit also counts the rest of the range. The state machine derives the next page's count from that.
+    const counted = left <= CHUNK_PAIRS && !isFiltered(request)
+    const { entries, more, count } = await read({ key: rest.key, rangeEnd: rest.rangeEnd, limit: Math.min(CHUNK_PAIRS, left), counted })
+    const last = more && entries.length < left ? entries.at(-1) : undefined
+    const next = last === undefined ? null : restOf(request, keyFromString(last.key), request.descending)
+    if (next === null) {
+      const total = isFiltered(request) ? (await read({ countOnly: true })).count : sent + (count ?? entries.length)
+      return { type: 'range', revision: storeRevision, refusal: null, result: { entries, more, count: total } }
+    }
+    await send(entries)
+    sent += entries.length
+    rest = next
   }
-  const count = more || isFiltered(request) ? (await read({ countOnly: true })).count : sent
-  return { type: 'range', revision: storeRevision, refusal: null, result: { entries: [], more, count } }
 }
