@@ -36,8 +36,8 @@ const SCAN_STEP_KEYS = 512
 /** A read that holds less memory than this is never refused, however much memory other reads hold. */
 const SMALL_READ_BYTES = 8 * 1024 * 1024
 
-/** Called with the heap bytes that a read now holds. Returns false if the read must fail, because all reads together hold too much. */
-type Hold = (heapBytes: number) => boolean
+/** Called with the memory that a read now holds. Returns false if the read must fail, because all reads together hold too much. */
+type Hold = (memoryBytes: number) => boolean
 
 /** Queries on the applied state. Each takes `timeMs`, the cluster time of the last command, and hides the keys expired by then. */
 export class StoreReads {
@@ -45,21 +45,21 @@ export class StoreReads {
   readonly #pacing: Pacing
   readonly #maxSortBytes: number
   readonly #pageCounts = new PageCounts()
-  #heapBytesLeft: number
+  #memoryBytesLeft: number
 
   constructor(store: MvccStore, pacing: Pacing, options: KvStateMachineOptions) {
     this.#store = store
     this.#pacing = pacing
     this.#maxSortBytes = options.maxSortBytes ?? MAX_SORT_BYTES
-    this.#heapBytesLeft = options.maxReadHeapBytes ?? Number.POSITIVE_INFINITY
+    this.#memoryBytesLeft = options.maxReadHeapBytes ?? Number.POSITIVE_INFINITY
   }
 
   async #inSlices<Result>(steps: (reader: VersionReader, hold: Hold) => Steps<Result>, caller?: QueryCaller): Promise<Result> {
     let held = 0
-    const hold: Hold = (heapBytes) => {
-      this.#heapBytesLeft -= heapBytes - held
-      held = heapBytes
-      return this.#heapBytesLeft >= 0 || heapBytes <= SMALL_READ_BYTES
+    const hold: Hold = (memoryBytes) => {
+      this.#memoryBytesLeft -= memoryBytes - held
+      held = memoryBytes
+      return this.#memoryBytesLeft >= 0 || memoryBytes <= SMALL_READ_BYTES
     }
     try {
       return await readInSlices(this.#store.backend, this.#pacing, (reader) => steps(reader, hold), caller)
@@ -200,7 +200,7 @@ function* scanToEnd(scan: RangeScan, hold: Hold, visit?: ScanQuery['visit']): St
   for (let isOver = false; !isOver; ) {
     isOver = scan.step(SCAN_STEP_KEYS)
     visit?.(scan.takeFound())
-    if (!hold(scan.heapBytes)) return null
+    if (!hold(scan.memoryBytes)) return null
     if (!isOver) yield
   }
   return scan

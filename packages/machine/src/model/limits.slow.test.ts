@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { keyFromString } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { epoch, machineAfter } from '../machine/driven-machine.test-support.js'
@@ -72,6 +72,36 @@ it('refuses a read that would hold too much heap, and releases what it held', as
   const read = async (length: number) =>
     (await machine.query({ type: 'txn', txn: txn(Array.from({ length }, () => range)).txn }).answer).refusal
   expect([await read(50), await read(30), await read(30)]).toEqual(['TOO_LARGE', null, null])
+})
+
+describe('the values of read-only transactions', () => {
+  const MIB = 1024 * 1024
+  const range: TxnOperation = { type: 'range', request: { ...PLAIN_RANGE, ...ALL } }
+
+  /** Returns a function that reads 20 MiB `ranges` times in one transaction. */
+  async function readerWithin(maxReadHeapBytes: number) {
+    const machine = await machineAfter(...Array.from({ length: 20 }, (_, at) => large(at))).copy({ maxReadHeapBytes })
+    return async (ranges: number) => {
+      let foundBytes = 0
+      const query = { type: 'txn', txn: txn(Array.from({ length: ranges }, () => range)).txn } as const
+      const { refusal } = await machine.query({ ...query, found: (bytes) => void (foundBytes += bytes) }).answer
+      return { refusal, foundBytes }
+    }
+  }
+  const large = (at: number) => ({ type: 'put', stamp: null, key: Uint8Array.of(1 + at), value: new Uint8Array(MIB) }) as const
+
+  it('count towards the budget, so a read stops within one range of it', async () => {
+    const read = await readerWithin(50 * MIB)
+    const { refusal, foundBytes } = await read(12)
+    expect(refusal).toBe('TOO_LARGE')
+    expect(foundBytes).toBeLessThan(70 * MIB)
+    expect(await read(2)).toMatchObject({ refusal: null })
+  })
+
+  it('have no other limit', async () => {
+    const read = await readerWithin(1024 * MIB)
+    expect(await read(26)).toMatchObject({ refusal: null })
+  })
 })
 
 it('compacts the same way with and without cached block summaries, even when their cache overflows', async () => {

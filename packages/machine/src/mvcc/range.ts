@@ -42,8 +42,8 @@ export class RangeScan {
   #found = 0
   #lastKey: ByteString | null = null
   #bytes = 0
-  /** The size of the keys in `#entries`. */
-  #keyBytes = 0
+  /** The size of the keys and values in `#entries`. */
+  #entryBytes = 0
   #seenBytes = 0
   /** The response size of all entries that have passed the filters. */
   #collectedBytes = 0
@@ -109,11 +109,11 @@ export class RangeScan {
     return this.#bytes
   }
 
-  /** An estimate of the heap that the entries held now take. Their values are off the heap. */
-  get heapBytes(): number {
+  /** An estimate of the memory that the entries held now take, with their values. */
+  get memoryBytes(): number {
     // `heldBytes` counts only half of ENTRY_HEAP_BYTES per entry, so double it. That also doubles the values, which overestimates.
     const sorted = 2 * (this.#sorted?.heldBytes ?? 0)
-    return Math.max(sorted, this.#entries.length * ENTRY_HEAP_BYTES + this.#keyBytes)
+    return Math.max(sorted, this.#entries.length * ENTRY_HEAP_BYTES + this.#entryBytes)
   }
 
   /** The number of entries and the last key, including those that `takeFound` has removed. */
@@ -140,7 +140,7 @@ export class RangeScan {
 
   /** Removes the entries found since the last call from the result, and returns them. */
   takeFound(): readonly KeyEntry[] {
-    this.#keyBytes = 0
+    this.#entryBytes = 0
     return this.#entries.splice(0)
   }
 
@@ -212,7 +212,7 @@ export class RangeScan {
     invariant(keysOnly || entry.skippedBytes === undefined, 'a value that is returned has been read')
     this.#entries.push(keysOnly ? withoutValue(entry) : entry)
     this.#found += 1
-    this.#keyBytes += entry.key.length
+    this.#entryBytes += entry.key.length + (keysOnly ? 0 : entry.value.length)
     this.#lastKey = entry.key
     this.#bytes += answerBytes(entry, keysOnly)
   }

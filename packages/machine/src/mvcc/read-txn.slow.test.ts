@@ -92,18 +92,6 @@ describe('a read-only transaction', () => {
     expect(outcome?.responses.map((response) => response.type === 'range' && response.count)).toEqual([3020, 3020])
   })
 
-  it('refuses a read-only transaction whose ranges together return too much, even if they overlap', async () => {
-    const store = new Applied()
-    const value = new Uint8Array(1024 * 1024)
-    for (let at = 0; at < 20; at++) store.run({ type: 'put', stamp: null, key: bytes(`big/${at}`), value })
-    const request = { ...PLAIN_RANGE, key: bytes('\0'), rangeEnd: bytes('\0') }
-    const refusalOf = async (ranges: number) => {
-      const success = Array.from({ length: ranges }, (): TxnOperation => ({ type: 'range', request }))
-      return (await store.machine.query({ type: 'txn', txn: { compares: [], success, failure: [] } }).answer).refusal
-    }
-    expect([await refusalOf(25), await refusalOf(26)]).toEqual([null, 'TOO_LARGE'])
-  })
-
   it('a read-only transaction reports its growing size to `found`, and stops when `found` throws', async () => {
     const store = new Applied()
     for (let at = 0; at < 3000; at++) store.run({ type: 'put', stamp: null, key: bytes(`k${1000 + at}`), value: bytes('value') })

@@ -1,6 +1,5 @@
 /** Read-only transactions, which run on one state without going through the log. */
 import { invariant } from '@balsa/raft/internal'
-import { MAX_READING_BYTES } from '../model/limits.js'
 import type { RefusalCode } from '../model/result.js'
 import type { Counters } from './counters.js'
 import { choosePath, type Path, revisionRefusal } from './execute-txn.js'
@@ -21,7 +20,7 @@ export function* readTxn(
   stepKeys: number,
   maxHeldBytes: number = Number.POSITIVE_INFINITY,
   found: (bytes: number) => void = () => undefined,
-  hold: (heapBytes: number) => boolean = () => true,
+  hold: (memoryBytes: number) => boolean = () => true,
   expiry: Expiry | null = null,
 ): Steps<TxnOutcome | RefusalCode> {
   invariant(!canWrite(txn), 'a query has no writes')
@@ -33,8 +32,7 @@ export function* readTxn(
     maxHeldBytes,
     found,
     hold,
-    heapBytes: 0,
-    leftBytes: MAX_READING_BYTES,
+    memoryBytes: 0,
   }
   return pathRefusal(counters, path) ?? (yield* readPath(reading, path))
 }
@@ -55,12 +53,10 @@ interface Reading {
   readonly keys: number
   readonly maxHeldBytes: number
   readonly found: (bytes: number) => void
-  /** Called with the heap bytes that the response takes so far. If it returns false, the read is refused. */
-  readonly hold: (heapBytes: number) => boolean
-  /** The heap that the finished ranges hold. */
-  heapBytes: number
-  /** The remaining response budget of all ranges together, because many of them can return the same keys. */
-  leftBytes: number
+  /** Called with the memory that the response takes so far. If it returns false, the read is refused. */
+  readonly hold: (memoryBytes: number) => boolean
+  /** The memory that the finished ranges hold. */
+  memoryBytes: number
 }
 
 function* readPath(reading: Reading, path: Path): Steps<TxnOutcome | 'TOO_LARGE'> {
@@ -74,18 +70,17 @@ function* readPath(reading: Reading, path: Path): Steps<TxnOutcome | 'TOO_LARGE'
     }
     if (step.type !== 'range') continue
     const { request } = step
-    const scan = new RangeScan(reader, request, revisionToScan(request.revision, revision), reading.leftBytes + 1, maxHeldBytes, {
+    const scan = new RangeScan(reader, request, revisionToScan(request.revision, revision), Number.POSITIVE_INFINITY, maxHeldBytes, {
       expiry: path.expiry,
     })
     for (let isOver = false, reportedBytes = 0; !isOver; reportedBytes = scan.bytes) {
       isOver = scan.step(keys)
       found(scan.bytes - reportedBytes)
-      if (!reading.hold(reading.heapBytes + scan.heapBytes)) return 'TOO_LARGE'
+      if (!reading.hold(reading.memoryBytes + scan.memoryBytes)) return 'TOO_LARGE'
       if (!isOver || responses.length % keys === keys - 1 || reader.timer.isUp()) yield
     }
-    reading.heapBytes += scan.heapBytes
-    reading.leftBytes -= scan.bytes
-    if (scan.isTooLarge || reading.leftBytes < 0) return 'TOO_LARGE'
+    reading.memoryBytes += scan.memoryBytes
+    if (scan.isTooLarge) return 'TOO_LARGE'
     responses.push({ type: 'range', ...scan.result() })
   }
   return { succeeded: path.succeeded, responses }
