@@ -20,7 +20,7 @@ export interface ClientOptions extends SessionStoreOptions {
   readonly crc32: Crc32
   /** A call that gets no response for this long is also sent to another member. Default 500 ms. */
   readonly attemptTimeoutMs?: number
-  /** The time limit for connecting, including the handshake. Default 2000 ms, or 5000 ms at peer ports. */
+  /** The time limit for connecting, including the handshake. Default 5000 ms. */
   readonly connectTimeoutMs?: number
   /** Called once when attempts have failed for ten seconds, with each member's reason. Default: no warning. */
   readonly warn?: ((message: string) => void) | undefined
@@ -34,14 +34,13 @@ export interface StatusOptions extends CallOptions {
 
 /** The default attempt timeout is a little longer than the cluster needs to replace a dead leader. */
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 500
-const DEFAULT_CONNECT_TIMEOUT_MS = 2000
-/** As long as a peer port waits. Clients arrive in bursts, and one that gives up sooner only adds a handshake to the member's queue. */
-const PEER_CONNECT_TIMEOUT_MS = 5000
+/** As long as a member waits. Clients arrive in bursts, and one that gives up sooner only adds a handshake to the member's queue. */
+const DEFAULT_CONNECT_TIMEOUT_MS = 5000
 
 /** Applies the defaults. Throws INVALID. */
 export function backendOptions(options: ClientOptions): ClusterBackendOptions {
   const attemptTimeoutMs = options.attemptTimeoutMs ?? DEFAULT_ATTEMPT_TIMEOUT_MS
-  const connectTimeoutMs = options.connectTimeoutMs ?? (options.atPeerPorts === true ? PEER_CONNECT_TIMEOUT_MS : DEFAULT_CONNECT_TIMEOUT_MS)
+  const connectTimeoutMs = options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS
   if (!(attemptTimeoutMs > 0 && connectTimeoutMs > 0))
     throw new BalsaError('INVALID', 'attemptTimeoutMs and connectTimeoutMs must be greater than 0')
   return { ...options, login: new LoginMemory(options.login ?? null), connectTimeoutMs, attemptTimeoutMs }
