@@ -9,6 +9,7 @@ import { KVService, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError, type Clock, type Crc32, type ErrorCode, type Random } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
+import { explainDenial } from './denial.js'
 import { type Changed, changesFrom, isDeletion } from './follow.js'
 import { summarize, pairsAt, isUnleased, joinByKey } from './key-space.js'
 import { MappedLeases } from './leases.js'
@@ -105,7 +106,12 @@ export class Migration {
   static async open(options: MigrationOptions): Promise<Migration> {
     const { from, to, prefix = new Uint8Array(0), batch = 1, force = false } = options
     const space = prefixRange(prefix)
-    const [source, target] = await Promise.all([summarize(from, space), summarize(to, space)])
+    const keys = prefix.length === 0 ? 'all keys' : `the keys with the prefix ${JSON.stringify(new TextDecoder().decode(prefix))}`
+    const summaryOf = (client: EtcdClient, side: 'source' | 'target') =>
+      summarize(client, space).catch((error: unknown) => {
+        throw explainDenial(error, side, `read ${keys}`)
+      })
+    const [source, target] = await Promise.all([summaryOf(from, 'source'), summaryOf(to, 'target')])
     if (source.clusterId === target.clusterId) throw new BalsaError('INVALID', 'source and target are the same cluster')
     const record: ProgressRecord = {
       source: source.clusterId.toString(16),

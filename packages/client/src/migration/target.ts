@@ -2,10 +2,11 @@
  * Writes changes to the target, each batch in one transaction with the progress record. A transaction succeeds only if the stored record
  * was written by the previous transaction. So pipelined transactions take effect in order and exactly once, even if responses are lost.
  */
-import { bytesEqual } from '@balsa/machine/internal'
+import { bytesEqual, keyToString } from '@balsa/machine/internal'
 import { type Compare_CompareResult, KVService, type CompareInit, type PutRequestInit, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
+import { explainDenial } from './denial.js'
 import { decodeProgress, encodeProgress, type ProgressRecord, PROGRESS_KEY } from './progress-record.js'
 
 const { DeleteRange, Put, Range, Txn } = KVService.methods
@@ -19,6 +20,7 @@ const WINDOW = 32
 const EQUAL: Compare_CompareResult = 0
 /** The maximum number of bytes of a key that an error message shows. */
 const SHOWN_KEY_BYTES = 100
+const PROGRESS_KEY_TEXT = `the key ${keyToString(PROGRESS_KEY)}, which holds the migration's progress`
 
 /** A put, or a deletion if `put` is null. */
 export interface Change {
@@ -70,7 +72,9 @@ export class Target {
     fresh: ProgressRecord,
     batch: number,
   ): Promise<{ readonly target: Target; readonly found: ProgressRecord | null }> {
-    const { kvs } = await client.call(Range, { key: PROGRESS_KEY })
+    const { kvs } = await client.call(Range, { key: PROGRESS_KEY }).catch((error: unknown) => {
+      throw explainDenial(error, 'target', `read and write ${PROGRESS_KEY_TEXT}`)
+    })
     const [pair] = kvs
     if (pair === undefined) return { target: new Target(client, fresh, null, batch), found: null }
     const found = decodeProgress(pair.value)
@@ -178,7 +182,7 @@ export class Target {
         if (only.put !== null) await this.#putAlone(only.key, only.put)
         outcome = await this.#try({ ...batch, changes: [] })
       }
-      if (outcome instanceof BalsaError) throw outcome
+      if (outcome instanceof BalsaError) throw explainDenial(outcome, 'target', `write both the migrated keys and ${PROGRESS_KEY_TEXT}`)
       if (outcome === 'notInOrder') throw concurrentMigration()
       this.#done(1, written)
     }
