@@ -3,10 +3,11 @@ import type { ClientOptions } from '@balsa/client/internal'
 import { crc32, NodeClock, NodeRandom } from '@balsa/host'
 import { dialerFor, TcpDialer } from '@balsa/host/internal'
 import type { KeyValueStore, Store } from '@balsa/kv'
-import { NodeHttp2Dialer } from '@balsa/node/internal'
+import { type DialOptions, NodeHttp2Dialer } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
 import type { Dialer } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server/internal'
+import { isEtcd } from './etcd-server.js'
 import type { Io } from './io.js'
 import { type CommonOptions, urlsOf } from './options.js'
 import { memberTls, readTls } from './tls.js'
@@ -37,7 +38,26 @@ export async function withClient<T>(options: Where, work: (client: Client) => Pr
   const atPeerPorts = connect !== undefined
   const base = atPeerPorts ? new TcpDialer({ clock: given.clock, connect }) : dialerFor(given.clock, tls === null ? null : { current: tls })
   const dialer: Dialer = { dial: (endpoint, handlers) => base.dial(tls?.address ?? endpoint, handlers) }
-  return closing(Client.open({ ...given, dialer, crc32, atPeerPorts, lockLedger: options.directory?.lockLedger }), work)
+  try {
+    return await closing(Client.open({ ...given, dialer, crc32, atPeerPorts, lockLedger: options.directory?.lockLedger }), work)
+  } catch (error) {
+    if (!atPeerPorts && error instanceof BalsaError && error.code === 'DEADLINE') await refuseEtcd(options.endpoints, tls, error)
+    throw error
+  }
+}
+
+/** How long a command that has timed out spends on finding out whether it has asked etcd. */
+const ETCD_CHECK_MS = 2000
+
+/** Throws UNSUPPORTED if an endpoint is etcd, which leaves the native protocol's handshake unanswered. */
+async function refuseEtcd(endpoints: readonly string[], tls: DialOptions | null, cause: BalsaError): Promise<void> {
+  const found = await Promise.all(endpoints.map((endpoint) => isEtcd(endpoint, ETCD_CHECK_MS, tls)))
+  const endpoint = endpoints[found.indexOf(true)]
+  if (endpoint === undefined) return
+  throw new BalsaError('UNSUPPORTED', `${endpoint} is an etcd server, which does not speak Balsa's protocol`, {
+    hint: 'Add --etcd after the command name. For a command without that flag, use etcdctl.',
+    cause,
+  })
 }
 
 function etcdDialer(options: Where & Pick<CommonOptions, 'protocol'>): NodeHttp2Dialer {

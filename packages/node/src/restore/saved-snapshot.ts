@@ -4,8 +4,9 @@
  * file followed by its SHA-256.
  */
 import { createHash, createHmac, type Hash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
-import { open } from 'node:fs/promises'
+import { createReadStream, existsSync } from 'node:fs'
+import { open, stat } from 'node:fs/promises'
+import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
@@ -42,6 +43,7 @@ const DAMAGED_HINT = 'The file is corrupt or incomplete. Use another copy.'
 
 /** Opens a backup and verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` applies only to etcd files. */
 export async function readSaved(path: string, skipHashCheck = false): Promise<SavedSnapshot> {
+  await requireRegularFile(path)
   const file = await open(path, 'r')
   try {
     const { size } = await file.stat()
@@ -79,6 +81,21 @@ export async function readSaved(path: string, skipHashCheck = false): Promise<Sa
   } finally {
     await file.close()
   }
+}
+
+/** A backup is read twice, to verify it and to restore it, so a pipe cannot serve. */
+async function requireRegularFile(path: string): Promise<void> {
+  const found = await stat(path)
+  if (found.isFile()) return
+  if (!found.isDirectory())
+    throw refused(path, 'is a pipe or a device, not a regular file', 'Write the snapshot to a file, and name that file.')
+  const database = join(path, 'member', 'snap', 'db')
+  if (!existsSync(database)) throw refused(path, 'is a directory, not a snapshot file', 'Name a file that snapshot save has written.')
+  throw refused(
+    path,
+    "is etcd's data directory, not a snapshot file",
+    `Use etcdctl snapshot save. If etcd no longer runs, name ${database} and pass --skip-hash-check; that file may lack the newest writes.`,
+  )
 }
 
 async function readEtcd(path: string, size: number, trailer: Buffer, skipHashCheck: boolean): Promise<SavedSnapshot> {
