@@ -13,7 +13,7 @@ export const logSpace = [
   {
     key: 'LS2',
     title: 'a snapshot that does not fit keeps the free space',
-    patches: [['raft/log/snapshot-store', 'isDiskFull(error)', 'false']],
+    patches: [['raft/log/snapshot-store', 'isDiskFull(error) ||', 'false ||']],
     tests: FULL_DISK,
   },
   {

@@ -19,7 +19,7 @@ export const snapshots = [
   {
     key: 'C2',
     title: 'a snapshot is renamed before it is fsynced',
-    patches: [['raft/log/snapshot-file', 'this.#write(footer);\n        await syncOrFail(this.#handle);', 'this.#write(footer);']],
+    patches: [['raft/log/snapshot-file', 'this.#write(footer);\n        await syncDisposable(this.#handle);', 'this.#write(footer);']],
     swarm: ['snapshots', 'disk', 'default'],
   },
   {
@@ -41,8 +41,8 @@ export const snapshots = [
     patches: [
       [
         'raft/log/durable-storage',
-        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: space?.nonWaiting, directory, identity, crc32 }, names);',
-        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: space?.nonWaiting, directory, identity, crc32 }, names).catch(async () => {\n            for (const name of names.splice(0))\n                if (name !== IDENTITY_NAME)\n                    await fileSystem.remove(`${directory}/${name}`);\n            return FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, []);\n        });',
+        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: space?.nonWaiting, retry: space?.retry, directory, identity, crc32 }, names);',
+        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: space?.nonWaiting, retry: space?.retry, directory, identity, crc32 }, names).catch(async () => {\n            for (const name of names.splice(0))\n                if (name !== IDENTITY_NAME)\n                    await fileSystem.remove(`${directory}/${name}`);\n            return FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, []);\n        });',
       ],
     ],
     swarm: ['disk', 'snapshots'],

@@ -29,3 +29,13 @@ export function freeDiskBytes(directory: string, statfs: Statfs = statfsSync): n
     return null
   }
 }
+
+/** Whether the directory's file system has a fixed number of inodes, and all are in use. */
+export function hasNoInodes(directory: string): boolean {
+  try {
+    const { files, ffree } = statfsSync(directory)
+    return files > 0 && ffree === 0
+  } catch {
+    return false
+  }
+}

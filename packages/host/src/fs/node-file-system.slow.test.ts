@@ -77,10 +77,19 @@ describe('NodeFileSystem', () => {
     await handle.close()
   })
 
+  it('names a lack of inodes', async ({ skip }) => {
+    if (!mountTiny('size=256k,nr_inodes=2')) skip('mounting a tmpfs needs root')
+    fs.writeFileSync(join(directory, 'tiny/first'), '')
+    await expect(new NodeFileSystem().open(join(directory, 'tiny/second'), 'create')).rejects.toMatchObject({
+      code: 'DISK_FULL',
+      message: expect.stringContaining('no inodes left'),
+    })
+  })
+
   it.each(['EDQUOT', 'UNKNOWN', 'Unknown system error -122'])('reports a quota as DISK_FULL if Node.js calls it %s', (code) => {
     const cause = Object.assign(new Error('failed'), { code, errno: -constants.errno.EDQUOT })
     expect(fileError('write', 'file', cause)).toMatchObject({ code: 'DISK_FULL', message: expect.stringContaining('quota') })
-    expect(fileError('datasync', 'file', cause).code).toBe('IO_ERROR')
+    expect(fileError('datasync', 'file', cause)).toMatchObject({ code: 'IO_ERROR', cause: { code: 'DISK_FULL' } })
   })
 
   it('syncs small writes when blocking fsyncs are allowed', async () => {
@@ -97,11 +106,11 @@ describe('NodeFileSystem', () => {
 })
 
 /** Mounts a 256 KiB file system at `tiny`. Returns false if that is not allowed (it needs root). */
-function mountTiny(): boolean {
+function mountTiny(options = 'size=256k'): boolean {
   const path = join(directory, 'tiny')
   fs.mkdirSync(path)
   try {
-    execFileSync(MOUNT, ['-t', 'tmpfs', '-o', 'size=256k', 'tmpfs', path], { stdio: 'ignore' })
+    execFileSync(MOUNT, ['-t', 'tmpfs', '-o', options, 'tmpfs', path], { stdio: 'ignore' })
     return true
   } catch {
     return false

@@ -4,6 +4,7 @@ import { basename, dirname } from 'node:path'
 import { BalsaError, type FileHandle, type FileSystem } from '@balsa/raft'
 import { codeOf, FAILED_READ, invariant, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock } from '@balsa/raft/internal'
 import { denialError, isDenial, isRestricted } from '../runtime/permissions.js'
+import { hasNoInodes } from './disk-space.js'
 import { type FileCalls, handleCalls, isDirectory, isFile, POOL_CALLS } from './file-calls.js'
 import { FsyncPolicy } from './fsync-policy.js'
 
@@ -13,6 +14,9 @@ const NO_SPACE: Readonly<Record<string, { readonly problem: string; readonly hin
   ENOSPC: { problem: 'no space left', hint: 'Free space on this disk, then start the member again.' },
   EDQUOT: { problem: 'no space left within the disk quota', hint: 'Free space or raise the quota, then start the member again.' },
 }
+const NO_INODES = { problem: 'no inodes left', hint: 'Delete files on this disk (see df -i), then start the member again.' }
+/** The operations that need a new inode. */
+const CREATING: ReadonlySet<string> = new Set(['open', 'make directory'])
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, W_OK } = fs.constants
 
 const OPEN_FLAGS = {
@@ -38,16 +42,19 @@ function systemCode(error: unknown): string {
 export function fileError(operation: string, path: string, cause: unknown): BalsaError {
   if (isDenial(cause)) return denialError(`${operation} ${path}`, cause)
   const code = systemCode(cause)
-  // Never report DISK_FULL for an fsync: callers retry that error, and a failed fsync must never be retried.
-  const shortage = operation.includes('sync') ? undefined : NO_SPACE[code]
-  if (shortage !== undefined)
-    return new BalsaError('DISK_FULL', `${operation} ${path}: ${shortage.problem} (${code})`, { cause, hint: shortage.hint })
+  const shortage = code === 'ENOSPC' && CREATING.has(operation) && hasNoInodes(dirname(path)) ? NO_INODES : NO_SPACE[code]
+  if (shortage !== undefined) {
+    const full = new BalsaError('DISK_FULL', `${operation} ${path}: ${shortage.problem} (${code})`, { cause, hint: shortage.hint })
+    // For an fsync, DISK_FULL is only the cause: callers retry that error, and a failed fsync must never be retried.
+    return operation.includes('sync')
+      ? new BalsaError('IO_ERROR', `${operation} ${path}: ${code}`, { cause: full, hint: shortage.hint })
+      : full
+  }
   const hints: Readonly<Record<string, string>> = {
     EROFS: 'The file system is read-only. Check its mount options, and the system log for disk errors.',
     EACCES: 'Check owner and permissions.',
     EBUSY: 'Another program keeps the file open. Exclude the data directory from virus scanners, indexers and backup tools.',
     EPERM: 'Check the permissions, and exclude the data directory from virus scanners, indexers and backup tools.',
-    EDQUOT: 'The disk quota is used up. Free space or raise the quota.',
     EMFILE: 'Raise the limit of open files (ulimit -n).',
     ELOOP: 'Symbolic links are not followed here: give the real path.',
   }

@@ -1,6 +1,6 @@
 import type { FileSystem } from '../ports/file-system.js'
 import { withFile } from '../ports/with-file.js'
-import { syncOrFail } from './spare-pool.js'
+import { syncDisposable } from './spare-pool.js'
 
 /** Replaces a small file atomically: a crash leaves either the old or the new contents. */
 export async function replaceFile(fileSystem: FileSystem, directory: string, name: string, bytes: Uint8Array): Promise<void> {
@@ -9,7 +9,7 @@ export async function replaceFile(fileSystem: FileSystem, directory: string, nam
   if (await fileSystem.exists(temporary)) await fileSystem.remove(temporary)
   await withFile(fileSystem.open(temporary, 'create'), async (handle) => {
     handle.write(0, bytes)
-    await syncOrFail(handle)
+    await syncDisposable(handle)
   })
   await fileSystem.rename(temporary, path)
   await fileSystem.syncDirectory(directory)

@@ -36,7 +36,7 @@ import { getU64, setU64, viewOf } from './record.js'
 import { configurationAt } from '../base/stored-configuration.js'
 import { requireFormat } from '../base/format-version.js'
 import type { SnapshotDescription } from './storage.js'
-import { syncOrFail } from './spare-pool.js'
+import { syncDisposable } from './spare-pool.js'
 
 const MAGIC = 0x534c4142
 const WITNESS_MAGIC = 0x574c4142
@@ -92,7 +92,7 @@ export class SnapshotFileWriter {
   async append(data: Uint8Array): Promise<void> {
     for (let from = 0; from < data.length; from += MAX_CHUNK_BYTES) this.#appendChunk(data.subarray(from, from + MAX_CHUNK_BYTES))
     if (this.#position - this.#synced < SYNC_EVERY_BYTES) return
-    await syncOrFail(this.#handle)
+    await syncDisposable(this.#handle)
     this.#synced = this.#position
   }
 
@@ -119,7 +119,7 @@ export class SnapshotFileWriter {
     setU64(view, 24, this.#position + FOOTER_BYTES)
     view.setUint32(0, this.#crc32(footer.subarray(4)), true)
     this.#write(footer)
-    await syncOrFail(this.#handle)
+    await syncDisposable(this.#handle)
     const { index, term, timeMs, configuration } = this.#description
     const bytes = this.#stateless ? NO_BYTES : { sizeBytes: this.#position, checksum: this.#crc }
     return { index, term, timeMs, configuration, ...bytes }

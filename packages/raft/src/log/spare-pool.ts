@@ -4,7 +4,7 @@
  */
 import { BalsaError, messageOf } from '../base/errors.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import { isDiskFull } from '../space/disk-space.js'
+import { diskFullBehind, isDiskFull } from '../space/disk-space.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'
 import { isSpareName, spareName } from './segment.js'
 
@@ -162,12 +162,12 @@ export class SparePool {
       for (let position = 0; position < bytes; ) {
         handle.write(position, ZEROS.subarray(0, Math.min(ZEROS.length, bytes - position)))
         position += ZEROS.length
-        if (position >= bytes || (position % SYNCED_BYTES === 0 && isInBackground())) await syncOrFail(handle)
+        if (position >= bytes || (position % SYNCED_BYTES === 0 && isInBackground())) await syncDisposable(handle)
       }
       return { handle, path, capacity: bytes }
     } catch (error) {
-      await handle.close()
-      // Ignore a failed removal, so that the original error is reported. The next startup removes the file.
+      // Ignore further failures, so that the original error is reported. The next startup removes the file.
+      await handle.close().catch(() => undefined)
       await this.#fileSystem.remove(path).catch(() => undefined)
       throw error
     }
@@ -197,4 +197,13 @@ export function syncOrFail(handle: FileHandle, then: () => void = durable): Prom
   if (synced !== null) return synced.then(then, failed)
   then()
   return null
+}
+
+/** Like `syncOrFail`, for a file that the caller discards after a failure. Throws DISK_FULL if the sync found no space. */
+export async function syncDisposable(handle: FileHandle): Promise<void> {
+  try {
+    await syncOrFail(handle)
+  } catch (error) {
+    throw diskFullBehind(error)
+  }
 }

@@ -31,7 +31,8 @@ export interface FileHandle {
   write(position: number, data: Uint8Array): void
   /**
    * Makes what was written durable. Null: it is already, because whoever asked had nothing better to do than to wait for a quick disk. A
-   * failure (thrown, or a rejection) is final: the file may have lost what was written.
+   * failure (thrown, or a rejection) is final: the file may have lost what was written. For a lack of space, the error's
+   * `cause` is DISK_FULL.
    */
   datasync(): Promise<void> | null
   truncate(size: number): Promise<void>

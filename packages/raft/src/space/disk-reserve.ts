@@ -4,6 +4,7 @@
  */
 import type { Random } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
+import { diskFullBehind } from './disk-space.js'
 
 const NAME = 'spare-0.tmp'
 /** The reserve file is synced after this many bytes, because many dirty pages would delay the log's next fsync. */
@@ -46,7 +47,7 @@ export async function resizeReserve(
     // Within a full quota, btrfs may refuse to shrink a file, but still removes it.
     const removeUncounted = () => (heldBytes === 0 ? fileSystem.remove(path) : undefined)
     if (size !== undefined) await handle.truncate(Math.min(size, heldBytes)).catch(removeUncounted)
-    throw error
+    throw diskFullBehind(error)
   } finally {
     await handle.close()
   }

@@ -12,6 +12,16 @@ const RETRY_MS = 250
 
 export const isDiskFull = (error: unknown): error is BalsaError => error instanceof BalsaError && error.code === 'DISK_FULL'
 
+/**
+ * For a file that is discarded if its sync fails. A file system such as NFS reports a full disk only at the sync. Returns the DISK_FULL
+ * that caused such a failure, or else `error`. The caller may try again with a new file, but never with this one.
+ */
+export function diskFullBehind(error: unknown): unknown {
+  let cause = error
+  while (cause instanceof BalsaError && (cause.code === 'SYNC_FAILED' || cause.code === 'IO_ERROR')) cause = cause.cause
+  return isDiskFull(cause) ? cause : error
+}
+
 export const diskFullRefusal = (): BalsaError =>
   new BalsaError('NO_SPACE', 'write refused: the disk of the data directory is full, on this member or on one that the quorum needs', {
     hint: 'Free space on that disk or raise its quota, or delete keys; balsactl doctor names the member. Writes resume automatically.',

@@ -9,7 +9,7 @@
  */
 import type { Crc32 } from '../../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../../ports/file-system.js'
-import { isDiskFull } from '../../space/disk-space.js'
+import { diskFullBehind, isDiskFull } from '../../space/disk-space.js'
 import { asIndex, asTerm, type LogIndex, type Term } from '../../base/types.js'
 import { ByteWriter } from '../../base/bytes.js'
 
@@ -63,7 +63,7 @@ export class AppliedRecord {
     try {
       await record.#open(lastIndex)
     } catch (error) {
-      if (isDiskFull(error)) record.#remove()
+      if (isDiskFull(diskFullBehind(error))) record.#remove()
       else throw await record.#release().then(() => error)
     }
     return record

@@ -57,6 +57,14 @@ it('fills the disk only once, says how much the copy needs, and writes it when t
   expect(await attempt()).toBe('written')
 })
 
+it("gives the disk's own reason if it refuses the copy although enough bytes are free", async () => {
+  const { world, copies } = setUp({ freeBytes: 1000 * MIB, roomBytes: 0 })
+  const write = () => Promise.reject(new BalsaError('DISK_FULL', 'open copy: no inodes left'))
+  const message = 'cannot send the state to a peer: the disk refused its copy: open copy: no inodes left'
+  for (let attempt = 0; attempt < 2; attempt++) await expect(copies.attempt(write)).rejects.toMatchObject({ code: 'NO_SPACE', message })
+  expect(world.warnings).toEqual([message])
+})
+
 it('writes the copy once the state has shrunk', async () => {
   const { world, attempt, attemptFor } = setUp({ freeBytes: 40 * MIB, roomBytes: 40 * MIB })
   await attemptFor(30_000)

@@ -26,8 +26,10 @@ interface Failure {
   copyBytes: number
   /** The room for the log that grows during the transfer. */
   readonly marginBytes: number
-  /** Whether the reported free bytes show the shortage. Under a quota they may not. */
+  /** Whether the reported free bytes show the shortage. Under a quota, or without inodes, they may not. */
   readonly isReported: boolean
+  /** The failed write's error. */
+  readonly cause?: BalsaError
   pauseMs: number
   atMs: number
 }
@@ -53,7 +55,7 @@ export class CopySpace {
   /** Calls `write`, or throws NO_SPACE (refused) with the bytes that the copy needs. */
   async attempt(write: () => Promise<SnapshotMeta>): Promise<SnapshotMeta> {
     const previous = this.#failure
-    if (previous !== null && !(await this.#mayFit(previous))) throw noSpace(this.#neededBytes(previous))
+    if (previous !== null && !(await this.#mayFit(previous))) throw this.#errorOf(previous)
     const freeBytes = this.#freeBytes
     try {
       const meta = await write()
@@ -64,7 +66,7 @@ export class CopySpace {
       if (this.#parts.space === undefined || !isDiskFull(cause)) throw cause
       const copyBytes = await this.#parts.measure()
       const isReported = Math.min(freeBytes, this.#freeBytes) < copyBytes + this.#parts.space.leastBytes
-      throw this.#fail({ copyBytes, marginBytes: 0, isReported }, cause)
+      throw this.#fail({ copyBytes, marginBytes: 0, isReported, cause })
     }
   }
 
@@ -79,13 +81,24 @@ export class CopySpace {
     this.#fail({ copyBytes, marginBytes: 2 * Math.min(spareBytes, grownBytes * 2 ** ++this.#fills), isReported: true })
   }
 
-  #fail(facts: Omit<Failure, 'pauseMs' | 'atMs'>, cause?: unknown): BalsaError {
+  #fail(facts: Omit<Failure, 'pauseMs' | 'atMs'>): BalsaError {
     const { clock, applyLoop, warn } = this.#parts
     this.#failure = { ...facts, pauseMs: longer(this.#failure?.pauseMs ?? 0), atMs: clock.now() }
     this.#applied = { index: applyLoop.appliedIndex, atMs: clock.now() }
-    const error = noSpace(this.#neededBytes(this.#failure), cause)
+    const error = this.#errorOf(this.#failure)
     warn(error)
     return error
+  }
+
+  #errorOf(failure: Failure): BalsaError {
+    const { isReported, cause } = failure
+    const mib = Math.ceil(this.#neededBytes(failure) / MIB)
+    const [problem, remedy] =
+      isReported || cause === undefined
+        ? [`its copy needs ${mib} MiB of free space on this disk`, 'Free that much in the data directory, or delete data.']
+        : [`the disk refused its copy: ${cause.message}`, `The copy needs one inode and ${mib} MiB, within any quota.`]
+    const hint = `${remedy} This member keeps running, and the peer catches up afterwards.`
+    return new BalsaError('NO_SPACE', `cannot send the state to a peer: ${problem}`, { hint, cause })
   }
 
   async #mayFit(failure: Failure): Promise<boolean> {
@@ -114,9 +127,3 @@ export class CopySpace {
 }
 
 const longer = (pauseMs: number): number => Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, 2 * pauseMs))
-
-const noSpace = (bytes: number, cause?: unknown): BalsaError =>
-  new BalsaError('NO_SPACE', `cannot send the state to a peer: its copy needs ${Math.ceil(bytes / MIB)} MiB of free space on this disk`, {
-    hint: 'Free that much in the data directory, or delete data. This member keeps running, and the peer catches up afterwards.',
-    cause,
-  })

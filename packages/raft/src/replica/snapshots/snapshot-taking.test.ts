@@ -105,9 +105,10 @@ describe('snapshots on a disk that is short of space', () => {
     expect(inputs.map(({ firstIndexToKeep }) => firstIndexToKeep)).toEqual([21])
   })
 
-  it('counts as full while a snapshot does not fit, and takes the next one from the state of that time', async () => {
+  it.each([true, false])('counts as full while a snapshot does not fit, and then takes a newer one (givesWay: %s)', async (givesWay) => {
     freeMib = 10
     await applyEntries()
+    Object.assign(space ?? {}, { givesWay })
     vi.spyOn(storage.snapshots, 'write').mockRejectedValueOnce(new BalsaError('DISK_FULL', 'full'))
     taker.applied(20 * MIB)
     await settle()
