@@ -94,7 +94,7 @@ async function deploy(name) {
     const members = await freeMembers()
     const from = name === 'beside' ? resolve(flags.beside ?? '') : root
     const client = name === 'raft' ? 'raft' : 'balsa'
-    return IDS.map((id) => ({ client, from, options: { dataDir: join(directory, `${name}-${id}`), id, members } }))
+    return IDS.map((id) => ({ client, from, options: { dataDir: join(directory, `${name}-${id}`), id, members, insecure: true } }))
   }
   if (name === 'clients') {
     const [members, secret] = [await freeMembers(), randomUUID()]

@@ -134,7 +134,7 @@ async function planStores(label, module) {
   const dataDir = (/** @type {string} */ id) => join(directory, label + id)
   return () => ({
     [`${label}single node`]: [start({ module, options: { dataDir: dataDir('single') } })],
-    [`${label}three members`]: IDS.map((id) => start({ module, options: { dataDir: dataDir(id), id, members } })),
+    [`${label}three members`]: IDS.map((id) => start({ module, options: { dataDir: dataDir(id), id, members, insecure: true } })),
   })
 }
 

@@ -118,7 +118,7 @@ async function deploy(name) {
   return IDS.map((id) => ({
     kind: 'balsa',
     from,
-    options: { dataDir: join(directory, `${name}-${id}`), id, members, openTimeoutMs: START_MS },
+    options: { dataDir: join(directory, `${name}-${id}`), id, members, insecure: true, openTimeoutMs: START_MS },
     ...(name === 'blocks' && { blockSize: BLOCK_SIZE, hasMirror: true }),
   }))
 }

@@ -14,14 +14,16 @@ class Flags {
   query = (name) => this.flags.get(name)
   snapshot() {
     const bytes = Buffer.from(JSON.stringify([...this.flags])) // captured now, read later
-    return (async function* () { yield bytes })()
+    return (async function* () {
+      yield bytes
+    })()
   }
   async restore(chunks) {
     this.flags = new Map(JSON.parse((await text(chunks)) || '[]'))
   }
 }
 
-// Run `node own-machine.mjs a`, then `b` and `c`. Any two are a majority.
+// Set BALSA_SECRET to the output of `openssl rand -hex 32`. Run `node own-machine.mjs a`, then `b` and `c`. Later, any two are a majority.
 const members = { a: '127.0.0.1:7001', b: '127.0.0.1:7002', c: '127.0.0.1:7003' }
 const [id = 'a', command = 'dark-mode=on'] = process.argv.slice(2)
 const replica = await Replica.open({ id, dataDir: `./data/${id}`, members, stateMachine: new Flags(), exactlyOnce: true })

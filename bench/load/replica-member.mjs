@@ -13,6 +13,7 @@ let bytes = 0
 const replica = await createRequire(join(from, 'package.json'))('balsa').Replica.open({
   id: `m${addresses.indexOf(own)}`,
   members: Object.fromEntries(addresses.map((address, at) => [`m${at}`, address])),
+  insecure: true,
   dataDir,
   exactlyOnce: side === 'once',
   // The default of hashicorp/raft.

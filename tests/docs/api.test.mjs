@@ -14,6 +14,9 @@ import { apiExamplesOf, codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
 import { localAddresses } from './terminal.mjs'
 
+// The examples take the cluster's secret from the environment.
+process.env['BALSA_SECRET'] = 's'.repeat(32)
+
 const balsa = await evaluate(`export * from 'balsa'
   export { parseConfig } from 'balsa/server'
   export { MaintenanceService } from 'balsa/proto/etcdserverpb'`)

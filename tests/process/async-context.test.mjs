@@ -180,7 +180,7 @@ const clientOf =
 const STORES = {
   testStore: () => testStore(),
   'a single node': ({ directory }) => openStore({ dataDir: join(directory, 'a') }),
-  'a member': ({ directory, members }) => openStore({ dataDir: join(directory, 'a'), id: 'a', members: { a: members.a } }),
+  'a member': ({ directory, members }) => openStore({ dataDir: join(directory, 'a'), id: 'a', members: { a: members.a }, insecure: true }),
   async 'an unlisted instance'({ directory, members, keep }) {
     const cluster = { members: { a: members.a }, secret: 's'.repeat(32), clientIfUnlisted: true }
     keep(await openStore({ ...cluster, dataDir: join(directory, 'a'), id: 'a' }))
@@ -237,7 +237,7 @@ test('options may be an instance with private fields', LIMIT, async (context) =>
 test('a logger runs in the context of the opening call', LIMIT, async (context) => {
   const { directory, members } = await site(context)
   const seen = new Set()
-  for (const cluster of [{}, { id: 'a', members: { a: members.a } }]) {
+  for (const cluster of [{}, { id: 'a', members: { a: members.a }, insecure: true }]) {
     const store = await as('opener', () =>
       openStore({ dataDir: join(directory, cluster.id ?? 'single'), ...cluster, logger: loggerTo(seen) }),
     )
@@ -273,7 +273,7 @@ test('Replica: the state machine sees no context, and callbacks that of their ca
   const { directory, members, keep } = await site(context)
   const [given, applied] = [new Set(), new Set()]
   const stateMachine = () => given.add(user()) && machineFor(applied)
-  const options = { members: { a: members.a, b: members.b }, stateMachine, exactlyOnce: true, logger: loggerTo(given) }
+  const options = { members: { a: members.a, b: members.b }, insecure: true, stateMachine, exactlyOnce: true, logger: loggerTo(given) }
   const open = async (id) => keep(await Replica.open({ ...options, id, dataDir: join(directory, id) }))
   const replicas = await as('opener', () => Promise.all(['a', 'b'].map(open)))
   await released('calls', () => Promise.all(replicas.map((each) => each.propose(Uint8Array.of(1)).then(() => each.takeSnapshot()))))
@@ -301,7 +301,7 @@ test('state on disk: its tools and a failed snapshot follow the same rule', LIMI
   const cluster = keep(await as('opener', () => testCluster({ open, fingerprint: note })))
   await other(() => cluster.propose(Uint8Array.of(1)))
   const stateMachine = () => ({ ...open(), snapshot: fail })
-  const options = { id: 'a', members: { a: members.a }, dataDir: directory, stateMachine, logger: loggerTo(given) }
+  const options = { id: 'a', members: { a: members.a }, insecure: true, dataDir: directory, stateMachine, logger: loggerTo(given) }
   const replica = keep(await as('opener', () => Replica.open(options)))
   await replica.waitFor('caught-up')
   await other(() => replica.propose(Uint8Array.of(1)))

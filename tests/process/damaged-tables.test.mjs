@@ -136,7 +136,10 @@ test('a cluster of three recovers from corrupt data files', async (context) => {
 for (const kind of ['single node', 'cluster member']) {
   test(`an embedded ${kind} rebuilds a damaged data file from its log, and calls and watches continue`, async (context) => {
     const dataDir = join(root, kind)
-    const options = { dataDir, ...(kind === 'single node' ? {} : { id: 'a', members: { a: `127.0.0.1:${await pickPort()}` } }) }
+    const options = {
+      dataDir,
+      ...(kind === 'single node' ? {} : { id: 'a', insecure: true, members: { a: `127.0.0.1:${await pickPort()}` } }),
+    }
     const open = async () => {
       const opened = await openStore({ ...options, deadlineMs: TIMEOUT_MS })
       context.after(() => opened.close())

@@ -80,7 +80,15 @@ const ENTRY_POINTS = {
 
   async Replica(dataDir, port) {
     const members = { a: `${HOST}:${port}` }
-    const replica = await Replica.open({ id: 'a', members, dataDir, logger, stateMachine: () => new Table(), exactlyOnce: true })
+    const replica = await Replica.open({
+      id: 'a',
+      insecure: true,
+      members,
+      dataDir,
+      logger,
+      stateMachine: () => new Table(),
+      exactlyOnce: true,
+    })
     await replica.waitFor('caught-up')
     return {
       set: (key) => replica.propose(Buffer.from(`${key}=${VALUE}`)),
@@ -176,7 +184,8 @@ test('replicate resumes after a command whose changes have filled the disk halfw
 /** @type {Record<string, (dataDir: string, context: import('node:test').TestContext) => Promise<import('balsa').KeyValueStore>>} */
 const STORES = {
   'a single store': (dataDir) => openStore({ dataDir, logger }),
-  'a clustered store': async (dataDir) => openStore({ dataDir, logger, id: 'a', members: { a: `${HOST}:${await pickPort()}` } }),
+  'a clustered store': async (dataDir) =>
+    openStore({ dataDir, logger, id: 'a', insecure: true, members: { a: `${HOST}:${await pickPort()}` } }),
   async balsad(dataDir, context) {
     const url = await freeUrl()
     const member = await balsad(root, [`--data-dir=${dataDir}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${await freeUrl()}`])

@@ -62,7 +62,7 @@ test('the voter with the smallest volume has the history compacted', { skip }, a
   const ports = await freePorts(3)
   const members = Object.fromEntries(['a', 'b', 'c'].map((id, at) => [id, `127.0.0.1:${ports[at]}`]))
   /** @param {string} id @param {number} mebibytes */
-  const open = (id, mebibytes) => openStore({ dataDir: volume(id, mebibytes), id, members, deadlineMs: 60_000 })
+  const open = (id, mebibytes) => openStore({ dataDir: volume(id, mebibytes), id, members, insecure: true, deadlineMs: 60_000 })
   const stores = await Promise.all([open('a', 600), open('b', 600), open('c', 100)])
   context.after(() => Promise.all(stores.map((store) => store.close())))
   const [a, , c] = stores

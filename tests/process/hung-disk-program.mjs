@@ -28,7 +28,7 @@ async function startReplica() {
     query: () => null,
     restore: async () => undefined,
   })
-  const replica = await Replica.open({ ...options, id: 'a', members: { a: address }, stateMachine })
+  const replica = await Replica.open({ ...options, id: 'a', insecure: true, members: { a: address }, stateMachine })
   await replica.waitFor('caught-up')
   replica.onStall((stall) => reports.emit(stall === null ? 'recovered' : 'stalled'))
   return { write: (/** @type {Uint8Array} */ bytes) => replica.propose(bytes), close: () => replica.close() }

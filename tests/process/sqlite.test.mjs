@@ -92,7 +92,7 @@ test("the Replica guide's machines keep their votes across a restart and refuse 
   const [port] = await freePorts(1)
   const run = (code) => {
     writeFileSync(join(cwd, 'guide.mjs'), code.replace('7001', port).replaceAll("'data/", "'guide/"))
-    return succeed([...NODE, 'guide.mjs'], { cwd })
+    return succeed(['env', `BALSA_SECRET=${'s'.repeat(32)}`, ...NODE, 'guide.mjs'], { cwd })
   }
   for (const output of ['1 1\n', '2 2\n']) assert.equal(await run(codeOf('docs/replica.md#a-machine-in-memory', 'js')), output)
   rmSync(join(cwd, 'guide'), { recursive: true })

@@ -80,7 +80,7 @@ const ENTRY_POINTS = {
   },
 
   async Replica(dataDir) {
-    const replica = await Replica.open({ id: 'a', members, dataDir, logger, stateMachine: () => new Table() })
+    const replica = await Replica.open({ id: 'a', insecure: true, members, dataDir, logger, stateMachine: () => new Table() })
     await replica.waitFor('caught-up')
     return {
       set: (key, value) => replica.propose(Buffer.from(`${key}=${value}`)),

@@ -67,7 +67,7 @@ async function upgradeUnderLoad(t) {
   site.write('app.js', APP)
   function start(id, release) {
     const module = release === 'new' ? 'balsa' : RELEASED
-    return site.start(['app.js', JSON.stringify([module, release, { id, dataDir: id, members: site.members }])])
+    return site.start(['app.js', JSON.stringify([module, release, { id, dataDir: id, members: site.members, insecure: true }])])
   }
   const apps = { a: start('a', 'old'), b: start('b', 'old'), c: start('c', 'old') }
   const untilLogs = (id, what, holds) => until(async () => holds(await ask(apps[id])), { what, ...PATIENT })

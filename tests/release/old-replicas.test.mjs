@@ -13,7 +13,7 @@ import { isBefore } from './released-build.mjs'
 const IDS = ['a', 'b', 'c']
 const timeoutMs = 60_000
 const membersOf = async (ids) => Object.fromEntries(await Promise.all(ids.map(async (id) => [id, `${HOST}:${await pickPort()}`])))
-const placeOf = async (dataDir) => ({ dataDir, id: 'a', members: await membersOf(['a']) })
+const placeOf = async (dataDir) => ({ dataDir, id: 'a', insecure: true, members: await membersOf(['a']) })
 
 /** Returns the fixture's directory, and if the release has backups, one that is restored from its backup. */
 async function dataDirsOf(directory, hasBackup) {
@@ -25,7 +25,9 @@ async function dataDirsOf(directory, hasBackup) {
 
 async function usingThree(directory, optionsOf, work) {
   const members = await membersOf(IDS)
-  const apps = await Promise.all(IDS.map((id) => replicate({ id, members, dataDir: join(directory, id), timeoutMs, ...optionsOf(id) })))
+  const apps = await Promise.all(
+    IDS.map((id) => replicate({ id, members, insecure: true, dataDir: join(directory, id), timeoutMs, ...optionsOf(id) })),
+  )
   try {
     await work(apps)
   } finally {
@@ -102,7 +104,7 @@ describe('state machines', { concurrency: 4 }, () => {
       const { directory } = await unpack('0.3.0', 'replicate-closed')
       const members = await membersOf(IDS)
       for (const id of IDS)
-        await using(replicate({ ...shop(), id, members, dataDir: join(directory, folder, id) }), async (app) => {
+        await using(replicate({ ...shop(), id, members, insecure: true, dataDir: join(directory, folder, id) }), async (app) => {
           assert.equal(await app.read(({ total }) => total.sold, { consistency: 'stale' }), 3)
           await app.backup(join(directory, 'backup'), { stale: true })
         })

@@ -52,7 +52,7 @@ async function oldCluster(context) {
   let [lines, sum] = [0, 0]
   /** @param {string} id @param {string} release */
   const start = (id, release, options = {}) =>
-    running.set(id, site.start(['app.js', release, JSON.stringify({ id, dataDir: id, members: site.members, ...options })]))
+    running.set(id, site.start(['app.js', release, JSON.stringify({ id, dataDir: id, members: site.members, insecure: true, ...options })]))
   /** @param {string} id @param {string} call */
   async function ask(id, call) {
     const line = `${call} ${++lines}`

@@ -33,8 +33,8 @@ export interface ConnectOptions {
 export interface SecretConnectOptions extends Pick<ConnectOptions, 'signal' | 'deadlineMs' | 'strictOrder'> {
   /** Maps the names of one or more members to the `host:port` of their peer ports, as in `openStore`. The client learns the others. */
   readonly members: Readonly<Record<string, string>>
-  /** The cluster's secret. It gives all rights, even if users and roles are enabled. Undefined is refused. */
-  readonly secret: string | Uint8Array | undefined
+  /** The cluster's secret. It gives all rights, even if users and roles are enabled. Default: the environment variable BALSA_SECRET. */
+  readonly secret?: string | Uint8Array | undefined
   /** The secret that `secret` replaces, for the members that do not have the new one yet. */
   readonly previousSecret?: string | Uint8Array | undefined
   /** The `clusterToken` of the members. The client warns of a member that states another, and does not use it. */

@@ -263,7 +263,7 @@ describe('Replica.open', () => {
       { members: { a: '127.0.0.1:1', b: '127.0.0.1:2' }, core: { snapshotChunkBytes: 2 ** 30 } },
       /core\.snapshotChunkBytes must be at most/,
     ],
-    [{ members: { a: '10.1.1.1:1', b: '10.1.1.2:1' } }, /not loopback, and peers are not authenticated/],
+    [{ members: { a: '127.0.0.1:1' }, insecure: false }, /peers are not authenticated/],
   ])('Replica.open rejects the invalid options %j', async (wrong, message) => {
     await expect(Replica.open({ ...alone(), ...wrong })).rejects.toMatchObject({
       code: 'CONFIG',

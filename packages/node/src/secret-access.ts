@@ -6,6 +6,7 @@ import { type Connect, formatAddress, OtherTokenError, pskClientConnect, TcpDial
 import { BalsaError, type Member } from '@balsa/raft'
 import type { Connection, Dialer } from '@balsa/raft/internal'
 import { type ClusterOptions, configError, readMembers } from './cluster-options.js'
+import { environmentSecret } from './environment.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 
 const HINT = 'Start a majority of the members, and check that this client has their addresses and their secret.'
@@ -22,10 +23,10 @@ export class SecretAccess {
   readonly #failures = new Map<string, string>()
 
   /** Throws CONFIG. */
-  constructor({ members = {}, secret, previousSecret, clusterToken }: Options, warn = processWarning) {
+  constructor({ members = {}, secret = environmentSecret(), previousSecret, clusterToken }: Options, warn = processWarning) {
     this.#members = readMembers(members, '')
     if (this.#members.length === 0) throw configError('members must list at least one member', "For example { a: '127.0.0.1:7001' }.")
-    if (secret === undefined) throw configError('secret is missing', 'A peer port admits only clients that have the secret of its cluster.')
+    if (secret === undefined) throw configError('secret is missing', "Set it, or BALSA_SECRET, to the cluster's secret.")
     this.connect = warningOfOtherTokens(pskClientConnect(secret, previousSecret, tokenIdOf(clusterToken)), warn)
     const addresses = this.#members.map(({ address }) => address)
     // Start at a random member, so that the clients spread evenly.

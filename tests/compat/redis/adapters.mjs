@@ -104,7 +104,7 @@ export async function adapters(project, valkey) {
     },
   )
   const members = Object.fromEntries(await Promise.all(NAMES.map(async (name) => [name, `127.0.0.1:${await pickPort()}`])))
-  const memberIn = (folder) => (id) => ({ balsa: { dataDir: `./${folder}/${id}`, id, members, electionTimeoutMs: 1000 } })
+  const memberIn = (folder) => (id) => ({ balsa: { dataDir: `./${folder}/${id}`, id, members, insecure: true, electionTimeoutMs: 1000 } })
   const setups = {
     'three members': memberIn('data'),
     'three clients': () => ({ balsa: { endpoints: project.setup.endpoints } }),

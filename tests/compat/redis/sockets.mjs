@@ -17,7 +17,7 @@ const ACCEPTED = ['4.0.0', '4.1.3', '4.2.0', '4.3.2', '4.4.1', '4.5.4', '4.6.2',
 async function newMembers() {
   const members = Object.fromEntries(await Promise.all(NAMES.map(async (name) => [name, `127.0.0.1:${await pickPort()}`])))
   const folder = randomUUID()
-  return (id) => ({ balsa: { dataDir: `./${folder}/${id}`, id, members, electionTimeoutMs: 1000 } })
+  return (id) => ({ balsa: { dataDir: `./${folder}/${id}`, id, members, insecure: true, electionTimeoutMs: 1000 } })
 }
 
 async function stopCleanly(workers) {

@@ -17,7 +17,7 @@ export const lifecycle = [
   {
     key: 'LG3',
     title: 'a majority bootstraps without waiting for a silent member',
-    patches: [['raft/member/bootstrap-decision', 'preferredMs: waitForAllMs', 'preferredMs: 0']],
+    patches: [['raft/member/bootstrap-decision', '{ ...decision, waitForAllMs,', '{ ...decision, waitForAllMs: 0,']],
     swarm: ['growth'],
   },
   {

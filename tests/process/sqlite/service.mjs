@@ -18,7 +18,7 @@ export class SqlService {
   constructor(cwd, ports, env) {
     this.cwd = cwd
     this.ports = ports.slice(0, 3)
-    this.env = { ...process.env, ...env, HTTP_PORTS: this.ports.join(), PEER_PORTS: ports.slice(3).join() }
+    this.env = { ...process.env, BALSA_SECRET: 's'.repeat(32), ...env, HTTP_PORTS: this.ports.join(), PEER_PORTS: ports.slice(3).join() }
   }
 
   spawn(program, ...args) {

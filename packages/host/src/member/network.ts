@@ -63,6 +63,9 @@ function logUnverified({ logger }: NetworkPlan, peer: MemberId, members: readonl
   logger.error({ peer: formatId(peer), hint }, `a process is connected as the member at ${address}, but does not respond there`)
 }
 
+/** The places whose wait for all members is over. A repair gives a member a new transport, which must not wait again. */
+const waitedAt = new WeakSet<Place>()
+
 /** Dials no former address, and stays silent while a new cluster waits for all its members. */
 export class MemberTransport extends TcpTransport {
   readonly #plan: NetworkPlan
@@ -107,7 +110,8 @@ export class MemberTransport extends TcpTransport {
     this.#plan = plan
     this.#hints = addressHints
     this.#identity = parts.identity
-    this.#state = place.awaitMembers !== undefined && parts.identity.clusterId === place.clusterId ? 'waiting' : 'open'
+    this.#state =
+      place.awaitMembers !== undefined && !waitedAt.has(place) && parts.identity.clusterId === place.clusterId ? 'waiting' : 'open'
   }
 
   override async start(handlers: TransportHandlers): Promise<void> {
@@ -115,13 +119,24 @@ export class MemberTransport extends TcpTransport {
     if (this.#former.obstacle !== null) this.#plan.place.onObstacle?.(this.#former.obstacle)
     if (this.#state !== 'closed') await this.#former.save()
     this.setPeers(...this.#logged)
-    await super.start(handlers)
-    if (this.#state !== 'waiting') return
+    if (this.#state !== 'waiting') return super.start(handlers)
+    // A peer that sends a message has data, or has heard from all members. That ends the wait even if this member's probes cannot pass.
+    const onMessage: TransportHandlers['onMessage'] = (from, message) => {
+      this.#endWait()
+      handlers.onMessage(from, message)
+    }
+    await super.start({ ...handlers, onMessage })
     const { awaitMembers } = this.#plan.place
-    awaitMembers?.(() => this.#state === 'closed').then(
-      (isOver) => isOver && (this.#state = 'open'),
+    awaitMembers?.(() => this.#state !== 'waiting').then(
+      () => this.#endWait(),
       (error: BalsaError) => this.#state !== 'closed' && handlers.onExpelled?.(error),
     )
+  }
+
+  #endWait(): void {
+    if (this.#state !== 'waiting') return
+    this.#state = 'open'
+    waitedAt.add(this.#plan.place)
   }
 
   /** A member that its log does not list yet cannot tell whom it replaces, and assumes that it is this one. */

@@ -1,6 +1,15 @@
 /** Connects the decision whether a member bootstraps, joins or restarts (raft/member/bootstrap.ts) to the peer port. */
 import type { Member } from '@balsa/raft'
-import type { BootstrapOptions, ClusterView, Discovery, Growth, Obstacle, StartingPoint } from '@balsa/raft/internal'
+import {
+  awaitMembers,
+  type BootstrapOptions,
+  type ClusterView,
+  type Discovery,
+  findStartingPoint,
+  type Growth,
+  type Obstacle,
+  type StartingPoint,
+} from '@balsa/raft/internal'
 import { sameAddress } from '../net/same-address.js'
 import { emptyJson, OPENING_JSON, PROBE_TIMEOUT_MS, probePeer, type Probes } from './peer-probes.js'
 
@@ -21,8 +30,8 @@ export interface Place extends StartingPoint {
   readonly joinedAddresses?: readonly string[]
   /** Called if the member dials no address in its log. */
   readonly onObstacle?: (obstacle: Obstacle) => void
-  /** If present, the member must send nothing to its peers until this resolves to true. */
-  readonly awaitMembers?: ((isStopped: () => boolean) => Promise<boolean>) | undefined
+  /** If present, the member must send nothing to its peers until this resolves. */
+  readonly awaitMembers?: ((isStopped: () => boolean) => Promise<void>) | undefined
 }
 
 type Search = Omit<BootstrapOptions, 'probe' | 'sameAddress' | 'answerProbes' | 'announceData'>
@@ -43,4 +52,20 @@ export function planSearch(search: Search, { getMembers, answerProbes }: Partial
     answerProbes: () => answer(emptyJson(search.initial.clusterId, search.joins)),
     announceData: () => answer(OPENING_JSON),
   }
+}
+
+/**
+ * Like `findStartingPoint`, but a member of a new cluster starts before it has heard from all others, and stays silent until it has.
+ * `onWaiting` gets the reason meanwhile. A plan with a wait of its own, or with a replacement, waits before the member starts.
+ */
+export async function findStartOrDefer(
+  plan: BootstrapOptions,
+  onWaiting: (reason: string) => void,
+): Promise<StartingPoint & Pick<Place, 'awaitMembers'>> {
+  if (plan.waitForAllMs !== undefined || plan.replacementId !== undefined) return findStartingPoint(plan)
+  let wait: Place['awaitMembers']
+  const onWaitDeferred = (): void => {
+    wait = (isStopped) => awaitMembers({ ...plan, onWaiting }, isStopped)
+  }
+  return { ...(await findStartingPoint({ ...plan, onWaitDeferred })), awaitMembers: wait }
 }

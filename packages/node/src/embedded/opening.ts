@@ -42,7 +42,7 @@ export const WARN_AFTER_MS = 5000
 /** The least time between two warnings, because the errors of unreachable peers may alternate. */
 const WARN_GAP_MS = 2000
 const HINT =
-  'Start a majority of the members with the same secret or certificates, and check that they reach each other. openTimeoutMs sets the wait.'
+  'Start the missing members with the same secret or certificates, and check that they reach each other. openTimeoutMs sets the wait.'
 
 /** The error with which a wait ends. */
 interface Timeout {

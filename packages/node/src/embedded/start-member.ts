@@ -28,8 +28,8 @@ async function start(
 ): Promise<Member> {
   const { logger, warn } = context
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
-  const { cluster, waitForDataDirMs = 0, tuning } = settings
-  const search = { kind: 'store', aloneAfterMs: Infinity, opening, logger, warn, electionTimeoutMs: tuning.electionTimeoutMs } as const
+  const { cluster, waitForDataDirMs = 0 } = settings
+  const search = { kind: 'store', aloneAfterMs: Infinity, opening, logger, warn } as const
   const options: MemberOptions & EmbeddingOptions & Pick<StoreSettings, 'openTimeoutMs'> = {
     ...commonOptions(settings, context),
     ...soleMember(),

@@ -30,20 +30,22 @@ const decision = (b: PeerState, c: PeerState | null, own: Partial<StartPlan> = {
   )
 const waits = (reason: string) => ({ afterMs: Infinity, reason: expect.stringContaining(reason) })
 
-it('bootstraps at once with all members, and with a majority only after waiting for the rest', () => {
+it('bootstraps at once with all members, and without some only if it is told not to wait', () => {
   expect(decision(EMPTY, EMPTY)).toMatchObject({ outcome: initial, afterMs: 0 })
-  expect(decision(EMPTY, DOWN)).toMatchObject({ outcome: initial, afterMs: SETTLE_MS, unheard: [{ name: 'c' }] })
-  expect(decision(DOWN, DOWN)).toMatchObject(waits('no quorum; missing b (b:1): refused; c (c:1): refused'))
+  expect(decision(EMPTY, DOWN)).toMatchObject({ waitForAllMs: Infinity, unheard: [{ name: 'c' }] })
+  expect(decision(DOWN, DOWN, { aloneAfterMs: 0 })).toMatchObject({ waitForAllMs: Infinity })
+  expect(decision(EMPTY, DOWN, { waitForAllMs: 0 })).toMatchObject({ outcome: initial, afterMs: SETTLE_MS, unheard: [{ name: 'c' }] })
+  expect(decision(DOWN, DOWN, { waitForAllMs: 0 })).toMatchObject(waits('no quorum; missing b (b:1): refused; c (c:1): refused'))
 })
 
 it('delays a bootstrap for an unreachable member, and indefinitely for one that is opening its data', () => {
   const waitForAll = { waitForAllMs: 20_000 }
   const alone = running({ established: false })
-  expect(decision(EMPTY, DOWN, waitForAll)).toMatchObject({ afterMs: SETTLE_MS, preferredMs: 20_000 })
-  expect(decision(alone, DOWN, { ...waitForAll, aloneAfterMs: 1000 })).toMatchObject({ preferredMs: 20_000, unheard: [{ name: 'c' }] })
-  expect(decision(alone, DOWN, { waitForAllMs: Infinity })).toMatchObject({ preferredMs: Infinity })
+  expect(decision(EMPTY, DOWN, waitForAll)).toMatchObject({ afterMs: SETTLE_MS, waitForAllMs: 20_000 })
+  expect(decision(alone, DOWN, { ...waitForAll, aloneAfterMs: 1000 })).toMatchObject({ waitForAllMs: 20_000, unheard: [{ name: 'c' }] })
+  expect(decision(alone, DOWN, { waitForAllMs: Infinity })).toMatchObject({ waitForAllMs: Infinity })
   for (const ready of [decision(EMPTY, alone, waitForAll), decision(alone, DOWN, waitForAll), decision(running(), DOWN, waitForAll)])
-    expect([ready.afterMs, ready.preferredMs]).toEqual([0, undefined])
+    expect([ready.afterMs, ready.waitForAllMs]).toEqual([0, undefined])
   expect(decision(EMPTY, { type: 'starting', hasData: true }, { aloneAfterMs: 0 })).toMatchObject(waits('c (c:1) is opening'))
 })
 

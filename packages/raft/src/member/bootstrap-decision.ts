@@ -29,7 +29,7 @@ export interface StartPlan {
    * leader, and until the directory has seen an election, every startup makes this decision again.
    */
   readonly aloneAfterMs: number
-  /** How long a majority waits for the remaining members before it bootstraps, in case one brings data. May be Infinity. Default 0. */
+  /** How long a majority waits for the remaining members before it bootstraps, in case one has data. Default: Infinity. */
   readonly waitForAllMs?: number
   /**
    * Set for `replaceLostDisk`: an unused id, under which the member starts if it may have run before. Such a member bootstraps only with
@@ -47,8 +47,8 @@ export interface Peer extends Pick<Member, 'name' | 'address'> {
 export interface Decision {
   readonly outcome: StartingPoint | BalsaError
   readonly afterMs: number
-  /** A longer wait than `afterMs`, used if the caller's deadline allows it. */
-  readonly preferredMs?: number
+  /** A longer wait than `afterMs`, for the members in `unheard`. It can be deferred. */
+  readonly waitForAllMs?: number
   /** Describes what the member is waiting for, for logs and errors. */
   readonly reason: string
   /** The members that are missing if a new cluster is bootstrapped now. */
@@ -81,14 +81,14 @@ export function decide(given: StartPlan, peers: readonly Peer[]): Decision {
   return bootstraps ? waitingForAll(plan, peers, decision) : decision
 }
 
-/** Like `decide`, but defers the wait for all members if a peer already runs: their program may be opening them in turn. */
+/** Like `decide`, but defers the wait for all members: their program or script may be starting them in turn. */
 export function decideOrDefer(plan: StartPlan, peers: readonly Peer[]): Decision {
   const decision = decide(plan, peers)
-  const { outcome, afterMs, preferredMs = 0, reason } = decision
-  return afterMs === 0 && preferredMs > 0 && runningAmong(peers).length > 0 ? { outcome, afterMs, reason, isDeferred: true } : decision
+  const { outcome, afterMs, waitForAllMs, reason } = decision
+  return waitForAllMs === undefined ? decision : { outcome, afterMs, reason, isDeferred: true }
 }
 
-/** Decides when a deferred wait for all members is over. It prefers to wait forever, so the caller must limit the wait. */
+/** Decides when a deferred wait for all members is over. */
 export function decideDeferred(plan: StartPlan, peers: readonly Peer[]): Decision {
   const { initial: outcome } = plan
   const unheard = peers.filter(({ state }) => state === null || !('clusterId' in state) || state.clusterId !== outcome.clusterId)
@@ -96,10 +96,7 @@ export function decideDeferred(plan: StartPlan, peers: readonly Peer[]): Decisio
   const established = runningAmong(peers).filter(({ state }) => state.established)
   if (unheard.length === 0 || established.some(({ state }) => state.clusterId === outcome.clusterId)) return { outcome, afterMs: 0, reason }
   const refusal = established.length > 0 ? decide(plan, peers) : null
-  if (refusal?.outcome instanceof BalsaError) return { ...refusal, reason }
-  // A node with data may invite this member into its own cluster (rivals.ts). One failed probe does not show that it has gone.
-  const mayBringData = established.length > 0 || unheard.some(({ state }) => state?.type === 'starting' && state.hasData === true)
-  return mayBringData ? { outcome, afterMs: Infinity, reason } : { outcome, afterMs: SETTLE_MS, preferredMs: Infinity, reason, unheard }
+  return refusal?.outcome instanceof BalsaError ? { ...refusal, reason } : { outcome, afterMs: Infinity, reason }
 }
 
 /** Refuses a list with the address of another kind of program, or of a cluster that states another token. */
@@ -119,7 +116,7 @@ function refusalOfStrangers({ kind, tokenId }: StartPlan, running: readonly Runn
 
 /** Delays a bootstrap while some members are missing. A running peer that has held no election counts as part of the same bootstrap. */
 function waitingForAll(
-  { initial, aloneAfterMs, waitForAllMs = 0, replacementId }: StartPlan,
+  { initial, aloneAfterMs, waitForAllMs = Infinity, replacementId }: StartPlan,
   peers: readonly Peer[],
   decision: Decision,
 ): Decision {
@@ -129,16 +126,18 @@ function waitingForAll(
   const unheard = peers.filter(({ name }) => !present.has(name))
   const opening = unheard.find(({ state }) => state?.type === 'starting' && state.hasData === true)
   if (opening !== undefined) return { ...decision, afterMs: Infinity, reason: `${describePeer(opening)} is opening its data directory` }
-  if (replacementId !== undefined && unheard.length > 0) return { ...decision, afterMs: Infinity, reason: waitsForAll(unheard) }
+  if (unheard.length === 0) return decision
+  if (replacementId !== undefined) return { ...decision, afterMs: Infinity, reason: waitsForAll(unheard) }
   const isMajority = present.size + 1 > new Set(unheard.map(({ name }) => name)).size
   // If no member may start alone, a running peer has already done the waiting. Waiting again could make it time out without a quorum.
-  const hasPeerWaited = aloneAfterMs === Infinity && waitForAllMs !== Infinity && agreeing.some(({ state }) => state?.type === 'running')
-  if (unheard.length === 0 || !isMajority || hasPeerWaited || waitForAllMs === 0) return decision
-  return { ...decision, preferredMs: waitForAllMs, reason: waitsForAll(unheard), unheard }
+  const hasPeerWaited = aloneAfterMs === Infinity && agreeing.some(({ state }) => state?.type === 'running')
+  // Under the default a minority waits too: two minorities that have not heard each other could later connect, and elect a leader.
+  if (waitForAllMs !== Infinity && (!isMajority || hasPeerWaited || waitForAllMs === 0)) return decision
+  return { ...decision, waitForAllMs, reason: waitsForAll(unheard), unheard }
 }
 
 const waitsForAll = (unheard: readonly Peer[]): string =>
-  `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
+  `a new cluster waits for all members, in case one of them has data; missing ${listMissing(unheard, false)}`
 
 const isOwnAddress = ({ addresses, sameAddress = Object.is }: StartPlan, address: string): boolean =>
   addresses.some((own) => sameAddress(own, address))

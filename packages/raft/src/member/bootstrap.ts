@@ -39,14 +39,12 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
   /** Tells peers that this member is undecided, until the returned function is called. */
   answerProbes?(): Promise<() => Promise<void>>
   readonly announceData?: Discovery['announceData']
-  /** Limits the wait for all members, so that the bootstrap still meets the caller's deadline. Default: no limit. */
-  readonly maxWaitForAllMs?: number
   /** Called repeatedly while there is no decision. Throws to give up. */
   onWaiting?(reason: string): void
   /** Warns that the cluster is bootstrapped without all members. Default: write to the logger. */
   readonly warn?: ((message: string) => void) | undefined
   /**
-   * Lets the member start before the wait for all members is over, if a peer already runs: their program may be opening them in turn.
+   * Lets the member start before the wait for all members is over: their program or script may be starting them in turn.
    * When this is called, the member must send nothing until `awaitMembers` has ended that wait.
    */
   readonly onWaitDeferred?: (() => void) | undefined
@@ -148,17 +146,13 @@ function warnOfUnheard(options: BootstrapOptions, unheard: readonly Peer[]): voi
 }
 
 /**
- * Continues a deferred wait for all members (see `onWaitDeferred`). Resolves to true when it is over, and to false if stopped.
+ * Continues a deferred wait for all members (see `onWaitDeferred`). Resolves when it is over, or once `isStopped`.
  * @throws CONFIG or DISK_REPLACED, if a listed peer runs another cluster that this member cannot join.
  */
-export async function awaitMembers(options: BootstrapOptions, isStopped: () => boolean): Promise<boolean> {
-  const { initial, waitForAllMs = 0, maxWaitForAllMs = Infinity } = options
-  const stopped: Decision = { outcome: initial, afterMs: 0, reason: 'stopped' }
-  const loop = { ...options, maxWaitForAllMs: Math.min(waitForAllMs, maxWaitForAllMs) }
-  const decision = await awaitDecision(loop, (peers) => (isStopped() ? stopped : decideDeferred(options, peers)))
+export async function awaitMembers(options: BootstrapOptions, isStopped: () => boolean): Promise<void> {
+  const stopped: Decision = { outcome: options.initial, afterMs: 0, reason: 'stopped' }
+  const decision = await awaitDecision(options, (peers) => (isStopped() ? stopped : decideDeferred(options, peers)))
   if (decision.outcome instanceof BalsaError) throw decision.outcome
-  if (decision.unheard !== undefined) warnOfUnheard(options, decision.unheard)
-  return decision !== stopped
 }
 
 /** Returns the configuration of an unused directory, which has no term, vote, entry or snapshot. Null if the directory has been used. */

@@ -9,19 +9,16 @@ const POLL_MS = 50
 
 export interface ProbeLoop extends Pick<Discovery, 'peers' | 'probe' | 'onWaiting'> {
   readonly clock: Clock
-  /** From this long after the start, a decision's `preferredMs` no longer counts. Default: no limit. */
-  readonly maxWaitForAllMs?: number
 }
 
-type Timed = Pick<Decision, 'afterMs' | 'preferredMs' | 'reason'>
+type Timed = Pick<Decision, 'afterMs' | 'waitForAllMs' | 'reason'>
 
 /** Probes each peer at its own pace, so that one that hangs delays no other's response. Throws what `onWaiting` throws. */
 export async function awaitDecision<Decided extends Timed>(
   loop: ProbeLoop,
   decideOn: (peers: readonly Peer[]) => Decided,
 ): Promise<Decided> {
-  const { clock, maxWaitForAllMs = Infinity } = loop
-  const waitEndsAtMs = clock.now() + maxWaitForAllMs
+  const { clock } = loop
   const peers = loop.peers.map((peer) => ({ ...peer, state: null as Peer['state'], dueMs: -Infinity }))
   let wake = (): void => undefined
   const refresh = async (peer: (typeof peers)[number]): Promise<void> => {
@@ -30,13 +27,13 @@ export async function awaitDecision<Decided extends Timed>(
     peer.dueMs = clock.now() + PROBE_INTERVAL_MS
     wake()
   }
-  for (let held = { afterMs: Infinity, preferredMs: 0, sinceMs: 0 }; ; ) {
+  for (let held = { afterMs: Infinity, sinceMs: 0 }; ; ) {
     const decision = decideOn(peers)
-    const { afterMs, preferredMs = 0 } = decision
-    invariant(afterMs >= 0 && preferredMs >= 0, 'a decision has a wait')
+    const afterMs = Math.max(decision.afterMs, decision.waitForAllMs ?? 0)
+    invariant(afterMs >= 0, 'a decision has a wait')
     const nowMs = clock.now()
-    if (afterMs !== held.afterMs || preferredMs !== held.preferredMs) held = { afterMs, preferredMs, sinceMs: nowMs }
-    if (nowMs - held.sinceMs >= Math.max(afterMs, nowMs >= waitEndsAtMs ? 0 : preferredMs)) return decision
+    if (afterMs !== held.afterMs) held = { afterMs, sinceMs: nowMs }
+    if (nowMs - held.sinceMs >= afterMs) return decision
     loop.onWaiting?.(decision.reason)
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(POLL_MS, resolve)

@@ -28,7 +28,7 @@ export interface Bootstrap extends ClusterIdentity {
   readonly state: 'new' | 'existing'
   /** Client addresses of the cluster to join. */
   readonly join: readonly string[]
-  /** How long a member with an empty data directory waits for all initial members before it bootstraps. May be Infinity. Default 0. */
+  /** How long a member with an empty data directory waits for all initial members before it starts. Absent: it listens, but stays silent. */
   readonly waitForAllMembersMs?: number
   /** Whether a member with an empty data directory replaces the member of its name. Default false. */
   readonly replaceLostDisk?: boolean
@@ -103,15 +103,17 @@ export function readBootstrap(settings: Settings, context: Context): Bootstrap {
     state,
     join,
     ...(replaceLostDisk ? { replaceLostDisk } : {}),
-    ...(settings.has('wait-for-all-members') ? { waitForAllMembersMs: readWaitForAll(settings) } : {}),
+    ...readWaitForAll(settings),
   }
 }
 
-function readWaitForAll(settings: Settings): number {
+function readWaitForAll(settings: Settings): Pick<Bootstrap, 'waitForAllMembersMs'> {
+  // A user who says that the cluster is new gets etcd's rule: a majority suffices.
+  if (!settings.has('wait-for-all-members')) return settings.has('initial-cluster-state') ? { waitForAllMembersMs: 0 } : {}
   const text = settings.text('wait-for-all-members') ?? ''
   const ms = text === 'forever' ? Infinity : parseDuration(text)
   if (ms === null) throw settings.invalid('wait-for-all-members', "a duration such as 30s, or 'forever'")
-  return ms
+  return { waitForAllMembersMs: ms }
 }
 
 const addressesOf = (urls: readonly Url[]): readonly string[] =>
