@@ -81,7 +81,7 @@ export async function run({ checks, directory }) {
     await etcd.ctl(`snapshot save ${at('in.db')}`)
     for (const role of ['a', 'b']) await etcd.ctl(`role add ${role}`)
     const later = await etcd.login('two')
-    await succeed([process.execPath, BALSACTL, 'snapshot', 'restore', at('in.db'), '--data-dir', at('again')])
+    await succeed([process.execPath, BALSACTL, 'snapshot', 'restore', at('in.db'), '--data-dir', at('again'), '--bump-revision=0'])
     await startBalsa(again)
     assert.deepEqual(await again.dump(), await etcd.dump())
     assert.deepEqual([await again.accepts(revoked), await again.accepts(later)], [false, true])

@@ -18,7 +18,7 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
     write(
       'app.js',
       `import * as balsa from 'balsa'
-      const [dataDir, place] = ['data', { id: 'a', members: { a: '${members.a}' } }]
+      const [dataDir, place] = ['data', { id: 'a', insecure: true, members: { a: '${members.a}' } }]
       ${program}
       for (let round = 0; round < 60; round++) await Promise.all(Array.from({ length: 50 }, (_, n) => write(String(n).padEnd(20_000))))
       await close()`,
@@ -33,7 +33,7 @@ test('two members that open at once share an address-space limit of 2 GiB', OPTI
   write(
     'app.js',
     `import { openStore } from 'balsa'
-    const open = (address, at) => openStore({ dataDir: 'data' + at, id: 'a', members: { a: address }, deadlineMs: 60_000 })
+    const open = (address, at) => openStore({ dataDir: 'data' + at, id: 'a', insecure: true, members: { a: address }, deadlineMs: 60_000 })
     for (const store of await Promise.all(['${members.a}', '${members.b}'].map(open))) await store.put('key', '').then(() => store.close())`,
   )
   const { status, stderr } = spawnSync('sh', [...LIMITED_NODE, 'app.js'], { cwd: directory, encoding: 'utf8', timeout: OPTIONS.timeout })

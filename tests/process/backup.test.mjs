@@ -38,7 +38,7 @@ after(async () => {
 
 /** @param {string} part selects the documented command @param {string[]} more */
 async function documented(part, ...more) {
-  const words = (lines.find((line) => line.includes(part)) ?? assert.fail(part)).trim().split(/ +/).slice(1)
+  const words = (lines.find((line) => `${line}\n`.includes(part)) ?? assert.fail(part)).trim().split(/ +/).slice(1)
   const args = words.map((word) =>
     word.endsWith('.balsa') ? member.dataDir : /\.(snapshot|db)$/.test(word) ? join(directory, word) : word,
   )
@@ -82,7 +82,7 @@ test('restore and recover raise the revision, and treat earlier revisions as com
   const { clusterId } = await cluster.status(member)
   await cluster.kill(member)
   await documented('--dry-run', '--force')
-  await documented('n3.balsa --bump-revision', '--force', '--yes', clusterId)
+  await documented('n3.balsa\n', '--force', '--yes', clusterId)
   await start()
   await expectBumped(2_000_000_004)
 })
@@ -120,7 +120,7 @@ test('the users of an etcd snapshot log in and keep their permissions', async ()
     assert.match((await call('auth/authenticate', login)).message, /authentication failed/)
   const { token } = await call('auth/authenticate', { name: 'app', password: 'pässword' })
   const { header, prev_kv } = await call('kv/put', { key: btoa('app/a'), prev_kv: true }, token)
-  assert.deepEqual([header.revision, prev_kv.mod_revision, prev_kv.version], ['13', '7', '3'])
+  assert.deepEqual([header.revision, prev_kv.mod_revision, prev_kv.version], ['1000000013', '7', '3'])
   assert.match((await call('kv/put', { key: btoa('large') }, token)).message, /permission denied/)
   const rotated = await cluster.balsactl(['auth', 'enable', '--user', 'root:root-password'])
   assert.equal(rotated.code, 0, rotated.err)

@@ -17,7 +17,7 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
       'app.js',
       `import * as fs from 'node:fs'
       import * as balsa from 'balsa'
-      const [dataDir, place] = ['data', { id: 'a', members: { a: '${members.a}' } }]
+      const [dataDir, place] = ['data', { id: 'a', insecure: true, members: { a: '${members.a}' } }]
       ${program}
       // Opening a FIFO blocks until its other end is opened.
       const blocked = Array.from({ length: 4 }, () => fs.promises.open('fifo'))

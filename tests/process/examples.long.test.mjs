@@ -21,7 +21,11 @@ after(() => {
 
 /** @param {readonly string[]} args */
 function start(args) {
-  const child = spawn(process.execPath, [...args], { cwd: directory, env: { ...process.env, BALSA_SECRET: 's'.repeat(32) }, stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(process.execPath, [...args], {
+    cwd: directory,
+    env: { ...process.env, BALSA_SECRET: 's'.repeat(32) },
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
   running.add(child)
   const state = { child, output: '' }
   child.stdout.on('data', (data) => (state.output += data))

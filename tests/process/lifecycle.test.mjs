@@ -9,7 +9,7 @@ const LIMIT = { timeout: 150_000 }
 
 /** Code that opens each entry point, configured so that every write opens a new file. */
 const OPENINGS = {
-  'openStore in a worker': 'await openStore({ dataDir: "data", id: "a", members, maxLogBytes: 1, logger })',
+  'openStore in a worker': 'await openStore({ dataDir: "data", id: "a", members, insecure: true, maxLogBytes: 1, logger })',
   'a single openStore': 'await openStore({ dataDir: "data", maxLogBytes: 1, logger })',
   replicate:
     '(await replicate({ dataDir: "data", snapshots: { maxLogBytes: 1 }, logger, initial: { n: 0 }, commands: { increment: (s) => ++s.n } })).commands',

@@ -101,7 +101,7 @@ for (const [format, file] of Object.entries({ cjs: 'app.cjs', esm: 'app.mjs' }))
       const post = async (path, body) =>
         (await fetch(`http://${members.b}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) })).json()
 
-      for (const options of [{ dataDir: 'single' }, { dataDir: 'member', id: 'a', members: { a: members.a } }]) {
+      for (const options of [{ dataDir: 'single' }, { dataDir: 'member', id: 'a', insecure: true, members: { a: members.a } }]) {
         const app = start([file, JSON.stringify(options)])
         await app.prints(/open\n/)
         assert.equal(app.output(), options.id ? 'thread\nopen\n' : 'open\n')

@@ -1,7 +1,7 @@
 // @ts-check
-/** Tests that a store member that restarts without a quorum serves no older state than before. */
+/** Tests that a store member that restarts without a quorum serves its clients nothing, and then no older state than before. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, truncateSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -43,12 +43,6 @@ test('a store member that restarts without a quorum never serves an older state 
   const { revision } = (await post('kv/range', { key })).header
   assert.ok(Number(revision) > 20)
   await Promise.all([cluster.kill(member), cluster.kill(other)])
-  await start()
-  assert.deepEqual(await revisions(), [revision, revision, revision])
-
-  // Simulate a power loss, after which the record of the applied index cannot be trusted.
-  await cluster.kill(member)
-  truncateSync(join(member.dataDir, 'applied'))
   await start()
   assert.deepEqual(await revisions(), ['refused', 'refused', 'refused'])
   await cluster.start(other)

@@ -94,7 +94,7 @@ test('saves, inspects and restores a snapshot as a new cluster of three, with re
     rmSync(member.dataDir, { recursive: true })
     const flags = target.flags(member)
     const initial = flags[flags.indexOf('--initial-cluster') + 1] ?? ''
-    const args = ['--name', member.name, '--data-dir', member.dataDir, '--initial-cluster', initial]
+    const args = ['--name', member.name, '--data-dir', member.dataDir, '--initial-cluster', initial, '--bump-revision=0']
     // The leftovers of a restore that ran out of space or was killed do not block a new one.
     mkdirSync(join(member.dataDir, 'store-1'), { recursive: true, mode: 0o700 })
     writeFileSync(join(member.dataDir, 'store-1', 'snapshot-local.tmp'), 'half')
@@ -185,7 +185,7 @@ test('save uses a member without a leader only as a last resort, and warns that 
   for (const member of others) await source.stop(member)
   while ((await source.status(first)).ready) await new Promise((resolve) => setImmediate(resolve))
   const save = (/** @type {readonly string[]} */ endpoints) =>
-    balsactl(['--endpoints', endpoints.join(','), 'snapshot', 'save', join(directory, 'late')])
+    balsactl(['--endpoints', endpoints.join(','), 'snapshot', 'save', '--stale', join(directory, 'late')])
   const [own = ''] = source.endpoints
   const alone = await save([own])
   assert.equal(alone.code, 0, alone.err)

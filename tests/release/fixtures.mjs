@@ -70,7 +70,8 @@ export async function unpack(release, name) {
 }
 
 /** @param {string} file @param {string} dataDir */
-export const restoreBackup = (file, dataDir) => succeed([process.execPath, BALSACTL, 'snapshot', 'restore', file, '--data-dir', dataDir])
+export const restoreBackup = (file, dataDir) =>
+  succeed([process.execPath, BALSACTL, 'snapshot', 'restore', file, '--data-dir', dataDir, '--bump-revision=0'])
 
 /** @type {string | undefined} */
 let created

@@ -58,7 +58,7 @@ describe('a member with users and leases', { concurrency: 2 }, () => {
     test(`${release}: restores a backup`, async (t) => {
       const { cluster, directory, expected, member } = await memberOn(t, release, 'member')
       const place = ['--name=n1', `--data-dir=${member.dataDir}`, `--initial-cluster=n1=http://${HOST}:${member.peerPort}`]
-      await succeed(cluster, 'snapshot', 'restore', join(directory, 'backup'), ...place)
+      await succeed(cluster, 'snapshot', 'restore', join(directory, 'backup'), '--bump-revision=0', ...place)
       await startUpgraded(cluster)
       await useWithUsers(cluster, expected.stopped)
     })

@@ -159,6 +159,7 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
   ])
     .description('Save the intact data of a damaged directory as a snapshot. Works offline, and changes nothing in the directory.')
     .requiredOption('--data-dir <directory>', 'data directory of the stopped member')
+    .option('--without-users', 'save the data even if users and roles are lost, with authentication disabled')
     .action(choose('salvage', async (flags, [file = '']) => (await import('./commands/salvage.js')).salvage(file, flags, io)))
   withCommon(program.command('recover'), [
     {
@@ -181,8 +182,8 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
     .option('--yes <cluster>', "skip the prompt; takes the old cluster's ID, as the plan shows it")
     .option('--accept-rollback', 'keep the cluster and its members, after restoring all of them from volume snapshots')
     .option('--force', 'proceed even if a quorum survives, or from a learner')
-    .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
-    .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
+    .option('--bump-revision <n>', 'add n to the revision and compact, so that none is used twice (default: 1000000000)')
+    .option('--mark-compacted', 'compact even with --bump-revision 0')
     .action(choose('recover', async (flags) => (await import('./commands/recover.js')).recover(flags, io)))
 }
 
@@ -195,6 +196,7 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
   withCommon(snapshot.command('save'), [{ does: 'take a backup', line: 'balsactl snapshot save backup.snapshot' }])
     .description('Save a verified backup to a file.')
     .argument('<file>')
+    .option('--stale', "save a member's own state even without a quorum; recent writes may be missing")
     .action(run('save', 'saving the snapshot'))
   withCommon(snapshot.command('status'), [{ does: 'verify a backup', line: 'balsactl snapshot status backup.snapshot' }])
     .description('Verify a backup and show its revision, keys and size. Works offline.')
@@ -216,8 +218,8 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
     .option('--initial-cluster <name=url,...>', 'all members of the new cluster, as for balsad (default: only this one)')
     .option('--initial-cluster-token <token>', 'must match on all members (default: derived from the backup)')
     .option('--initial-advertise-peer-urls <url>', "this member's peer URL (default: from --initial-cluster)")
-    .option('--bump-revision <n>', 'add n to the revision, so that no revision is used twice')
-    .option('--mark-compacted', 'compact at the new revision, so that watchers list again')
+    .option('--bump-revision <n>', 'add n to the revision and compact, so that none is used twice (default: 1000000000)')
+    .option('--mark-compacted', 'compact even with --bump-revision 0')
     .option('--max-cluster-version <n>', 'start at this cluster version (default: the highest)')
     .option('--skip-hash-check', 'accept an etcd database file whose checksum is missing or wrong')
     .option('--wal-dir <directory>', 'an empty directory for the log; pass it to balsad too')

@@ -14,16 +14,19 @@ export interface BumpFlags {
 /** The largest --bump-revision. It leaves ample room below the largest revision, because `recover` cannot know the current revision. */
 const MAX_BUMP = MAX_BUMPED_REVISION / 4
 
-export function readBump(flags: BumpFlags): { readonly bumpRevision: number; readonly markCompacted: boolean } {
-  const bumpRevision = wholeNumber(flags.bumpRevision, '--bump-revision', 0) ?? 0
+/** It covers 11 days at 1,000 writes a second. It is a constant, because each member is restored on its own and all must agree. */
+const DEFAULT_BUMP = 1_000_000_000
+
+/** A store's revision jumps unless the flags forbid it. Other state has no revisions, and refuses the flags. Throws UsageError. */
+export function readBump(flags: BumpFlags, isStore: boolean): { readonly bumpRevision: number; readonly markCompacted: boolean } {
+  const bumpRevision = wholeNumber(flags.bumpRevision, '--bump-revision', 0) ?? (isStore ? DEFAULT_BUMP : 0)
   if (bumpRevision > MAX_BUMP) throw new UsageError(`--bump-revision must be at most ${MAX_BUMP}, got ${bumpRevision}`)
-  return { bumpRevision, markCompacted: flags.markCompacted === true }
+  // Without the compaction, a watch would resume across the jump and never learn that writes it has seen are lost.
+  const markCompacted = bumpRevision > 0 || flags.markCompacted === true
+  if (markCompacted && !isStore) throw new UsageError('the state of replicate() or of a Replica has no revisions to bump or compact')
+  return { bumpRevision, markCompacted }
 }
 
-/** Returns the commands that `recover` appends to the log. Throws for a custom state machine, which would not understand them. */
-export function bumpCommands(flags: BumpFlags, directory: string): readonly Uint8Array[] {
-  const commands = recoveryCommands(readBump(flags), new NodeRandom())
-  if (commands.length > 0 && !existsSync(join(directory, 'tables')))
-    throw new UsageError(`--bump-revision and --mark-compacted need a key/value store, but ${directory} has no tables directory`)
-  return commands
-}
+/** Returns the commands that `recover` appends to the log. A custom state machine gets none, as it would not understand them. */
+export const bumpCommands = (flags: BumpFlags, directory: string): readonly Uint8Array[] =>
+  recoveryCommands(readBump(flags, existsSync(join(directory, 'tables'))), new NodeRandom())

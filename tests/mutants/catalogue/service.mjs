@@ -121,24 +121,10 @@ export const service = [
     tests: [GATE],
   },
   {
-    key: 'S19',
-    title: 'a member without a leader serves its old rights although authentication is enabled',
-    patches: [['service/access-gate', 'if (guard.authorizer.enabled || replica.leaderId', 'if (replica.leaderId']],
-    swarm: ['access'],
-    tests: [GATE],
-  },
-  {
     key: 'S20',
     title: 'a password login goes on after a catch-up that failed',
     patches: [['service/access-gate', "throw this.#notCaughtUp('login rejected", "void this.#notCaughtUp('login rejected"]],
     swarm: ['access'],
-    tests: [GATE],
-  },
-  {
-    key: 'S21',
-    title: 'a watch that began without a leader receives the keys that the member replays later',
-    patches: [['service/access-gate', 'if (!this.isOpen) {', 'if (false) {']],
-    swarm: [],
     tests: [GATE],
   },
 ]

@@ -19,6 +19,7 @@ import { UsageError } from '../text.js'
 
 export interface SalvageFlags extends CommonFlags {
   readonly dataDir?: string
+  readonly withoutUsers?: boolean
 }
 
 type Loss = Salvage['losses'][number]
@@ -42,7 +43,7 @@ interface Rebuilt {
 const CONSEQUENCES: Partial<Record<Table, string>> = {
   leases: 'Leases are lost. Those that have keys were granted again for an hour.',
   sessions: 'Client sessions are lost, and with them any of their writes that were only in the log.',
-  meta: 'Metadata is lost. Check users, roles and whether authentication is enabled before clients connect.',
+  meta: 'Metadata is lost, and with it the history.',
 }
 
 const fileSystem = new NodeFileSystem()
@@ -55,7 +56,10 @@ export async function salvage(path: string, flags: SalvageFlags, io: Io): Promis
   const lock = await openDataDirectory(dataDir, { inspectOnly: true })
   try {
     if (!existsSync(join(lock.path, 'tables'))) await requireMember(lock.path)
-    const saved = await withSalvage(lock.path, (found) => save(found, lock.path, path))
+    const saved = await withSalvage(lock.path, (found) => {
+      if (found.mayHaveLostUsers && flags.withoutUsers !== true) throw usersLost(dataDir)
+      return save(found, lock.path, path)
+    })
     if (saved === null)
       throw new BalsaError('DATA_DIRECTORY', `${dataDir} has no data files`, { hint: 'Run balsactl doctor --data-dir on it.' })
     await io.out(output === 'json' ? json({ file: path, ...saved, lostKeys: saved.lostKeys.map(lossAsJson) }) : asText(path, saved))
@@ -64,6 +68,11 @@ export async function salvage(path: string, flags: SalvageFlags, io: Io): Promis
     await lock.close()
   }
 }
+
+const usersLost = (dataDir: string): BalsaError =>
+  new BalsaError('CORRUPT', `the record of users and roles in ${dataDir} is unreadable, so the snapshot would let every client in`, {
+    hint: 'Pass --without-users to save it anyway. If authentication was enabled, add the users and enable it before clients can connect.',
+  })
 
 async function save(found: Salvage, directory: string, path: string): Promise<Saved> {
   const scratch = await mkdtemp(`${path}.tmp-`)
@@ -90,6 +99,8 @@ async function saveBest(newest: Rebuilt, directory: string, scratch: string): Pr
   const unreadable = lostKeys.reduce((sum, loss) => sum + loss.keys, 0)
   let best = { gain: 0, summary: newest.summary }
   const consider = async (earlier: Rebuilt): Promise<void> => {
+    // An earlier state may predate `auth enable`.
+    if (newest.machine.guard.authorizer.enabled && !earlier.machine.guard.authorizer.enabled) return
     const { regained, outdated } = compareStates(newest.backend, lostKeys, earlier.backend)
     if (regained - outdated <= best.gain) return
     await write(earlier)
@@ -129,6 +140,7 @@ async function withRebuilt<Result>(
     const machine = await found.rebuild(backend)
     const warnings = [
       ...new Set(found.losses.flatMap(({ table }) => CONSEQUENCES[table] ?? [])),
+      ...(found.mayHaveLostUsers ? ['Users and roles are lost, and authentication is disabled.'] : []),
       ...(await replay(found, directory, machine, backend)),
     ]
     const { revision, keys, compactedRevision } = machine.query({ type: 'stats' })
@@ -178,7 +190,7 @@ function asText(path: string, { revision, keys, compactedRevision, lostKeys, war
       ? [`Every key ${earlierCheckpoint === true ? 'of that revision' : 'in the data files'} is intact.`]
       : lostKeys.map(lossAsText)),
     ...warnings.map((warning) => `Warning: ${escapeControl(warning)}`),
-    'Next: restore it into a new directory with balsactl snapshot restore, --bump-revision and --mark-compacted.',
+    'Next: restore it into a new directory with balsactl snapshot restore.',
   ]
   return `${lines.join('\n')}\n`
 }

@@ -13,6 +13,7 @@ import {
 } from '@balsa/raft/internal'
 import { type DataDirectory, type LockedDirectory, lockDataDirectory } from '../fs/data-directory.js'
 import { type DirectoryWait, whenUnlocked } from '../fs/directory-wait.js'
+import { refuseBuildOutput } from '../fs/build-output.js'
 import { requireVolume } from '../fs/volume.js'
 import type { ListenAddress } from '../net/address.js'
 import { tryListening } from '../net/sockets.js'
@@ -58,6 +59,7 @@ export async function openMember<Parts, Front extends MemberFront, Result>(
   premises: Premises,
   plan: (ports: NodePorts) => Promise<MemberPlan<Parts, Front, Result>>,
 ): Promise<Result> {
+  refuseBuildOutput(premises.dataDir)
   if (premises.requireVolume === true) await requireVolume(premises.dataDir)
   const lock = await lockAndAnnounce(premises)
   try {

@@ -158,7 +158,7 @@ export function decodeAuth(bytes: Uint8Array): AuthState {
 }
 
 /** This key must sort between 'counters' and 'machine', because a replacement writes the `meta` table in ascending order. */
-const AUTH_KEY = 'guard'
+export const AUTH_KEY = 'guard'
 
 export const writeAuth = (to: Pick<WriteBatch, 'put'>, state: AuthState): void => to.put('meta', AUTH_KEY, encodeAuth(state))
 

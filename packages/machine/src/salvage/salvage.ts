@@ -19,6 +19,7 @@ import { MemoryBackend } from '../backend/memory-backend.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import { loadMachine, recordedClusterVersion, saveMachine } from '../machine/machine-tables.js'
 import { SessionTable } from '../machine/sessions.js'
+import { AUTH_KEY } from '../model/auth-codec.js'
 import { StateHash } from '../model/state-hash.js'
 import { decodeOrStop } from '../model/command.js'
 import { readCluster, writeCluster } from '../mvcc/cluster-state.js'
@@ -88,6 +89,12 @@ export class Salvage {
 
   get appliedIndex(): number {
     return this.#source.appliedIndex
+  }
+
+  /** Whether the record of users and roles, if there was one, is lost. The result then has authentication disabled. */
+  get mayHaveLostUsers(): boolean {
+    const covers = ({ from, to }: LostRange): boolean => from <= AUTH_KEY && (to === null || AUTH_KEY < to)
+    return this.#meta.get('meta', AUTH_KEY) === undefined && this.losses.some((loss) => loss.table === 'meta' && covers(loss))
   }
 
   /** Revisions below this cannot be read in the result. */

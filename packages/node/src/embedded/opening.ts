@@ -22,9 +22,6 @@ export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
   warn: (fields, message) => {
     if (SHOWN_BY_SINGLE_NODE.has(eventOf(fields))) warn(message)
   },
-  error: (fields, message) => {
-    if (eventOf(fields) === StorageEvent.lostWrites) warn(message)
-  },
 })
 
 /** The default logger of a cluster member. It shows errors as warnings, so that a long wait for peers or disk space is not silent. */

@@ -7,7 +7,7 @@ import { DEFAULT_IDENTITY, type EmbeddingOptions, IS_OUT_OF_SPACE, soleMember } 
 import { withCredentials } from '../credentials.js'
 import { findPlace } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'
-import type { StoreSettings } from './store-options.js'
+import { MAX_HISTORY_AGE_MS, type StoreSettings } from './store-options.js'
 
 type CommonOptions = Omit<MemberOptions, 'name' | 'clusterId' | 'memberId' | 'members'> & { readonly signal: AbortSignal }
 
@@ -34,6 +34,7 @@ async function start(
     ...commonOptions(settings, context),
     ...soleMember(),
     ...hooks,
+    maxHistoryAgeMs: MAX_HISTORY_AGE_MS,
     name: cluster?.own.name ?? DEFAULT_IDENTITY.name,
     clientTls: source === undefined ? null : { source, demandCertificate: true },
     waitForDataDirMs,

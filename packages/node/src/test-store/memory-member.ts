@@ -8,6 +8,7 @@ import { collectGauges, createMemberMetrics, DEFAULT_IDENTITY, soleMember, store
 import { type KvReplica, MemberService, SILENT_LOGGER } from '@balsa/service/internal'
 import type { MemberHandle } from '../embedded/managed-store.js'
 import { manage } from '../embedded/management.js'
+import { MAX_HISTORY_AGE_MS } from '../embedded/store-options.js'
 import { SkippingClock } from './skipping-clock.js'
 
 export interface MemoryMember extends MemberHandle {
@@ -45,7 +46,13 @@ export async function startMemoryMember(maxTxnOperations: number, wallMs: () => 
       return (await context.startReplica({ stateMachine: machine, maxClusterVersion, limits, slowness: null })).replica
     },
     serve(replica, context) {
-      const settings = { clusterId: identity.clusterId, version: VERSION, maxTxnOperations, divergenceCheckMs: null }
+      const settings = {
+        clusterId: identity.clusterId,
+        version: VERSION,
+        maxTxnOperations,
+        divergenceCheckMs: null,
+        maxHistoryAgeMs: MAX_HISTORY_AGE_MS,
+      }
       const service = new MemberService({ ...member, ...settings, replica, machine, metrics })
       context.onClose(() => service.close())
       return { replica, service, changeMembership: (changes) => replica.changeMembership(changes) }

@@ -4,7 +4,6 @@ export const StorageEvent = {
   repair: 'repair',
   /** Another program has removed or changed one of the member's files. */
   touchedFile: 'touched-file',
-  lostWrites: 'lost-writes',
   diskFull: 'disk-full',
   diskAvailable: 'disk-available',
   earlyCompaction: 'early-compaction',

@@ -8,6 +8,7 @@
  */
 import { writeIdentity } from '../log/identity-file.js'
 import { type StoreOptions, surveyStore } from '../log/survey.js'
+import { AppliedRecord } from '../replica/apply/applied-record.js'
 import { locateFiles, nullIfDamaged } from './files.js'
 import { savePositions } from './peer-positions.js'
 
@@ -22,5 +23,8 @@ export async function acceptRollback(store: StoreOptions): Promise<void> {
   if (survey !== null && !isBeingReset) {
     await writeIdentity(fileSystem, directory, { ...identity, repair: { stage: 'restored', term: survey.hardState.term } }, crc32)
   }
+  // A record of writes that the log lacks would keep a sole voter from starting.
+  const record = { ...store, incarnation: identity.incarnation }
+  if (survey !== null && (await AppliedRecord.indexIn(record)) > survey.lastIndex) await AppliedRecord.discard(record)
   await savePositions(files, new Map())
 }

@@ -28,7 +28,7 @@ export interface Bootstrap extends ClusterIdentity {
   readonly state: 'new' | 'existing'
   /** Client addresses of the cluster to join. */
   readonly join: readonly string[]
-  /** How long a member with an empty data directory waits for all initial members before it starts. Absent: it listens, but stays silent. */
+  /** How long an empty member waits for all initial members before it starts. Absent: it listens, but stays silent. */
   readonly waitForAllMembersMs?: number
   /** Whether a member with an empty data directory replaces the member of its name. Default false. */
   readonly replaceLostDisk?: boolean

@@ -23,13 +23,20 @@ describe('the TLS flags', () => {
     })
   })
 
-  it('warns about a CA without --client-cert-auth, and about an advertised wildcard address', () => {
+  it('warns about an advertised wildcard address', () => {
     const warnings = (...flags: string[]) => parseConfig([...CLIENT, ...flags], {}).warnings
-    expect(warnings('--trusted-ca-file=ca.pem')).toEqual([expect.stringMatching(/alone does not require client certificates/)])
     expect(warnings('--advertise-client-urls=https://0.0.0.0:2379')).toEqual([expect.stringMatching(/names no host/)])
     expect([warnings(), warnings(...REQUIRE_CERTIFICATE), warnings('--trusted-ca-file=ca.pem', '--client-cert-auth=false')].flat()).toEqual(
       [],
     )
+  })
+
+  it.each([
+    [[], true],
+    [['--insecure'], true],
+    [['--client-cert-auth=false'], false],
+  ])('a CA on loopback with %j requires client certificates: %s', (flags, demandCertificate) => {
+    expect(parseConfig([...CLIENT, '--trusted-ca-file=ca.pem', ...flags], {}).clientTlsSetting).toMatchObject({ demandCertificate })
   })
 
   it('allows a non-loopback listener if client certificates are required', () => {

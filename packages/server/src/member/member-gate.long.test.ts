@@ -89,14 +89,11 @@ it('refuses a password at a member that is cut off, where an earlier token reads
   expect(await call(restarted, 'kv/range', RANGE, token)).toContain('etcdserver: no leader')
 })
 
-it('serves stale reads at a restarted member that finds no leader, if authentication is disabled', async () => {
+it('refuses stale reads at a restarted member that finds no leader, even if authentication is disabled', async () => {
   const cluster = await start()
   const member = cluster.follower()
   await call(member, 'kv/put', { key, value })
   await Promise.all(cluster.members.map((each) => each.close()))
   const restarted = await restart(cluster, member)
-  const reading = clientOf(restarted, { user: 'ann', password: 'unused' }).get('key', { consistency: 'stale' })
-  expect(await call(restarted, 'kv/range', RANGE)).toContain(value)
-  expect(await call(restarted, 'watch', CALLS.watch)).toContain(value)
-  expect((await reading)?.text()).toBe('the secret')
+  expect(await call(restarted, 'kv/range', RANGE)).toContain('etcdserver: no leader')
 })

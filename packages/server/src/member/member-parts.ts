@@ -55,6 +55,8 @@ export interface EmbeddingOptions extends VersionLimit {
   readonly onRenewal?: (lease: bigint) => void
   /** Receives the function that serves a connection like a client port's, with all rights. Called again after each repair. */
   readonly onServing?: (adopt: (socket: Socket) => Promise<void>) => void
+  /** Passed on to the service: the age at which history is compacted if no retention is set. */
+  readonly maxHistoryAgeMs?: number
   /** After this many log entries, the tables take an early checkpoint if that is cheap. */
   readonly replayEntries?: number
   /** Shows a warning about the data directory. Default: the logger, or a process warning. */

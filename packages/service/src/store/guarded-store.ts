@@ -170,7 +170,7 @@ class GuardedWatches implements Watches {
   }
 
   get areCaughtUp(): boolean {
-    return this.#watches.areCaughtUp && this.#gate?.isOpen !== false
+    return this.#watches.areCaughtUp && this.#gate?.isCaughtUp !== false
   }
 
   open(request: WatchRequest, onReady: () => void, onCompaction?: () => void): GuardedWatcher {
@@ -179,8 +179,7 @@ class GuardedWatches implements Watches {
     let refusal = refusalNow()
     // Open no real watcher for a refused watch: even without events, its position would reveal when keys in its range were written.
     if (refusal !== null) return refusedWatcher(refusal)
-    const watcher = this.#watches.open(request, onReady, onCompaction)
-    const inner = this.#gate?.pauseWhileClosed(watcher, onReady) ?? watcher
+    const inner = this.#watches.open(request, onReady, onCompaction)
     const close = (): void => {
       forget()
       inner.close()

@@ -70,8 +70,7 @@ export class MissedRights {
     if (lostMs() < startedMs && machine.guard.authorizer.ofWatch(actor === GUEST ? GUEST : null, RANGE) === null)
       this.#world.coverage.hit('member missed a change of rights')
     await store.readWithAge({ type: 'get', key: RANGE.key }, { consistency: 'stale', untilMs: life.clock.now() + DEADLINE_MS })
-    const servesAlone = replica.leaderId === null && !machine.guard.authorizer.enabled
-    if (lostMs() >= startedMs || servesAlone) return
+    if (lostMs() >= startedMs) return
     const message = `${actor} read at member ${replica.id}, which started at ${startedMs} ms, but lost that right at ${lostMs()} ms`
     violate(this.#world, 'authorized-reads', message)
   }

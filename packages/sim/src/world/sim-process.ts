@@ -131,6 +131,7 @@ export class SimProcess {
       initial: { clusterId: flags.clusterId, memberId: id, members: flags.members },
       joins: isJoiner,
       aloneAfterMs: 0,
+      waitForAllMs: 0,
       peers: world.founding.members.filter((peer) => peer.id !== id),
       probe: world.network.dialing === null ? (address) => this.#probe(Number(address.slice(1))) : this.#probeAddress,
     }

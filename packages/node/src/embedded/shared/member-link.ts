@@ -8,7 +8,7 @@
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { NodeRandom } from '@balsa/host'
-import { describeProcess, requireVolume, SocketsDirectory } from '@balsa/host/internal'
+import { describeProcess, refuseBuildOutput, requireVolume, SocketsDirectory } from '@balsa/host/internal'
 import { drawIncarnationToken, maxClusterVersionOf, requireSupported } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { invariant } from '@balsa/raft/internal'
@@ -48,6 +48,7 @@ export class MemberLink {
 
   /** Resolves when a member is ready, or to null if the file system has no sockets. @throws the errors of `openStore`. */
   static async open(settings: StoreSettings, context: OpenContext, role: OpenerRole, useWorker: boolean): Promise<MemberLink | null> {
+    refuseBuildOutput(settings.dataDir)
     if (settings.tuning.requireVolume === true) await requireVolume(settings.dataDir)
     const opener = { role, token: drawIncarnationToken(new NodeRandom()), maxVersion: maxClusterVersionOf(settings.tuning) }
     invariant(/^[\da-z]{8,}$/.test(opener.token), "an opening's token can be read back from the names of its entries")

@@ -69,6 +69,24 @@ export class AppliedRecord {
     return record
   }
 
+  /** Reads the index in the record without changing the file. 0 if it is unknown. */
+  static async indexIn(options: AppliedRecordOptions): Promise<number> {
+    const record = new AppliedRecord(options)
+    if (!(await options.fileSystem.exists(record.#path))) return 0
+    const handle = await options.fileSystem.open(record.#path, 'read')
+    try {
+      return record.#decode(await handle.read(0, BYTES), 0).index
+    } finally {
+      await handle.close()
+    }
+  }
+
+  /** Durably deletes the record, which must exist. */
+  static async discard({ fileSystem, directory }: Pick<AppliedRecordOptions, 'fileSystem' | 'directory'>): Promise<void> {
+    await fileSystem.remove(`${directory}/${NAME}`)
+    await fileSystem.syncDirectory(directory)
+  }
+
   get last(): AppliedPoint {
     return this.#last
   }

@@ -98,11 +98,6 @@ export class Recovery {
     if (shownIndex <= start.index) this.complete()
   }
 
-  /** The last entry that the previous run is known to have applied. */
-  get recordedIndex(): number {
-    return this.#plan.record?.recovered?.index ?? 0
-  }
-
   /** Whether the member may show its state. */
   get isComplete(): boolean {
     if (this.#isComplete) return true

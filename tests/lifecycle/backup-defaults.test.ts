@@ -1,0 +1,124 @@
+/** What backups, restores and damaged directories give without any flag. */
+import { existsSync } from 'node:fs'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { openStore, testStore } from 'balsa'
+import { describe, expect, it } from 'vitest'
+import { run as balsactl } from '../../packages/cli/src/cli.test-support.js'
+import { nodeSite } from './sites.js'
+
+const HOUR_MS = 3_600_000
+
+describe('a restore', () => {
+  /** A backup, after which the store has written once more. */
+  async function backedUp() {
+    const { path } = await nodeSite('openStore')
+    await using store = await openStore({ dataDir: path('old') })
+    const saved = await store.put('k', 'saved')
+    await store.backup(path('backup'))
+    const lost = await store.put('k', 'lost')
+    const restore = (name: string, ...flags: string[]) =>
+      balsactl(['snapshot', 'restore', path('backup'), '--data-dir', path(name), '-o', 'json', ...flags])
+    return { path, saved, lost, restore }
+  }
+
+  it('uses no revision again, and tells a watch that resumes to list again', async () => {
+    const { path, lost, restore } = await backedUp()
+    await restore('new')
+    await using store = await openStore({ dataDir: path('new') })
+    expect((await store.put('k', 'new')).revision).toBeGreaterThan(lost.revision)
+    const events = store.watch('k', { fromRevision: lost.revision + 1 })[Symbol.asyncIterator]()
+    await expect(events.next()).rejects.toMatchObject({ code: 'COMPACTED' })
+  })
+
+  it('gives every member the same revision', async () => {
+    const { saved, restore } = await backedUp()
+    for (const name of ['a', 'b']) {
+      const { out } = await restore(name, `--name=${name}`, '--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2')
+      expect(JSON.parse(out)).toMatchObject({ startRevision: saved.revision + 1e9 })
+    }
+  })
+
+  it('keeps the revision and the history with --bump-revision 0', async () => {
+    const { path, saved, lost, restore } = await backedUp()
+    await restore('new', '--bump-revision', '0')
+    await using store = await openStore({ dataDir: path('new') })
+    expect(await store.get('k', { revision: saved.revision - 1 })).toBeNull()
+    expect((await store.put('k', 'new')).revision).toBe(lost.revision)
+  })
+})
+
+it('snapshot save fails without a quorum and keeps the file, unless a stale copy is asked for', async () => {
+  const site = await nodeSite('balsad')
+  const [m1, ...others] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  await m1.add()
+  const file = site.path('backup')
+  await m1.backup?.(file)
+  const good = await readFile(file)
+  await m1.add()
+  await Promise.all(others.map((node) => node.close()))
+  const save = (...flags: string[]) => balsactl(['--endpoints', site.firstEndpoint, 'snapshot', 'save', file, ...flags])
+  const refused = await save('--timeout=1s')
+  expect(refused.code).not.toBe(0)
+  expect(refused.err).toContain('--stale')
+  expect((await readFile(file)).equals(good)).toBe(true)
+  expect(await save('--timeout=60s', '--stale')).toMatchObject({ code: 0 })
+  expect((await readFile(file)).equals(good)).toBe(false)
+})
+
+it.each(['openStore', 'replicate'] as const)('a single node of %s refuses an older log until that is accepted', async (entryPoint) => {
+  const site = await nodeSite(entryPoint)
+  const addOnce = async () => {
+    const node = await site.start('m1', { single: true })
+    const sum = await node.add()
+    await node.close()
+    return sum
+  }
+  await addOnce()
+  const rollBack = await site.copy('m1')
+  await addOnce()
+  const record = await readFile(site.path('m1', 'applied'))
+  await rollBack()
+  await writeFile(site.path('m1', 'applied'), record)
+  const refusal = { code: 'DATA_DIRECTORY', hint: expect.stringContaining('recover --accept-rollback') }
+  // A supervisor tries again, and that must not let the node in.
+  for (let attempt = 0; attempt < 2; attempt++) await expect(addOnce()).rejects.toMatchObject(refusal)
+  expect(await balsactl(['recover', '--accept-rollback', '--data-dir', site.path('m1')])).toMatchObject({ code: 0 })
+  expect(await addOnce()).toBe(2)
+  expect(await addOnce()).toBe(3)
+})
+
+it('a quiet store keeps its history for hours, and after a day its backup lacks deleted and expired values', async () => {
+  const { path } = await nodeSite('openStore')
+  await using store = await testStore()
+  const saved = async () => {
+    await store.backup(path('backup'))
+    return (await readFile(path('backup'), 'latin1')).match(/<\w+ value>/g)?.sort()
+  }
+  await store.put('kept', '<kept value>')
+  await store.put('expired', '<expired value>', { ttlMs: 1000 })
+  const { revision } = await store.put('deleted', '<deleted value>')
+  await store.advance(5000)
+  await store.delete('deleted')
+  await store.advance(12 * HOUR_MS)
+  expect((await store.get('deleted', { revision }))?.text()).toBe('<deleted value>')
+  await store.advance(14 * HOUR_MS)
+  expect(await saved()).toEqual(['<kept value>'])
+})
+
+it('salvage writes no snapshot that has lost its users, unless that is asked for', async () => {
+  const site = await nodeSite('balsad')
+  const node = await site.start('m1', { alone: true })
+  const ctl = (...args: string[]) => balsactl(['--endpoints', site.firstEndpoint, '--timeout=60s', ...args], { stdin: 'example\n' })
+  for (const name of ['root', 'annabel']) await ctl('user', 'add', name)
+  await ctl('user', 'grant-role', 'root', 'root')
+  expect(await ctl('auth', 'enable')).toMatchObject({ code: 0 })
+  await node.close()
+  for (const name of await readdir(site.path('m1', 'tables'))) {
+    const file = site.path('m1', 'tables', name)
+    await writeFile(file, (await readFile(file, 'latin1')).replaceAll('annabel', 'ANNABEL'), 'latin1')
+  }
+  const salvage = (...flags: string[]) => balsactl(['salvage', site.path('saved'), '--data-dir', site.path('m1'), ...flags])
+  expect(await salvage()).toMatchObject({ code: 1, err: expect.stringContaining('--without-users') })
+  expect(existsSync(site.path('saved'))).toBe(false)
+  expect(await salvage('--without-users')).toMatchObject({ code: 0, out: expect.stringContaining('authentication is disabled') })
+})
