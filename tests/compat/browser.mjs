@@ -4,6 +4,9 @@ import { chromium } from 'playwright-core'
 import { until } from '../support/local-cluster.mjs'
 import { execute } from './checks.mjs'
 
+/** Only a hang should exceed this, even on an overloaded machine. */
+const TIMEOUT_MS = 120_000
+
 export class Browser {
   /** Exceptions, failed requests and policy violations of the page. @type {string[]} */
   complaints = []
@@ -11,6 +14,7 @@ export class Browser {
   /** @param {import('playwright-core').Page} page */
   constructor(page) {
     this.page = page
+    page.setDefaultTimeout(TIMEOUT_MS)
     page.on('pageerror', (error) => this.complaints.push(error.stack ?? error.message))
     page.on('console', (message) => message.type() === 'error' && this.complaints.push(`${message.text()} ${message.location().url}`))
   }
@@ -33,7 +37,7 @@ export class Browser {
 
   /** Waits until an expression is truthy. It polls, because the page's CSP blocks `waitForFunction`. @param {string} expression */
   until(expression) {
-    return until(() => this.evaluate(expression).catch(() => false), { what: `${expression} in the page` })
+    return until(() => this.evaluate(expression).catch(() => false), { what: `${expression} in the page`, timeoutMs: TIMEOUT_MS })
   }
 
   /** Waits until a text is visible. @param {string} text */

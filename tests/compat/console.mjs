@@ -192,7 +192,7 @@ async function changes({ cluster, checks, directory }, browser) {
     await browser.reads('Delete shop/name?')
     equal(await shell(await browser.page.innerText('dialog .command code')), 0)
     await browser.click('Delete it')
-    await browser.reads('It was deleted.')
+    await browser.reads('Another client has already deleted it.')
   })
 }
 
@@ -353,7 +353,7 @@ async function leases({ cluster, checks }, browser) {
     await browser.evaluate(`location.hash = '#keys?key=expiring'`)
     await browser.reads('in 1 h 29 min')
     await call(first, 'lease/revoke', { ID })
-    await browser.reads('expired, or changed')
+    await browser.reads('There is no such key.')
     await browser.click('Leases')
   })
 
@@ -423,8 +423,10 @@ async function deletions({ cluster, checks }, browser) {
     await put('b')
     await browser.click('Delete …')
     await browser.click('Delete it')
-    await browser.click('Overwrite')
-    await browser.until(`!document.body.innerText.includes('Nothing was written.')`)
+    await browser.reads('Only the first 256 KiB of 293 KiB are shown.')
+    await browser.click('Keep it')
+    await browser.until(`document.querySelector('textarea').value.startsWith('b')`)
+    equal(await browser.page.getByRole('button', { name: 'Save' }).count(), 0)
     equal((await valueOf(first, 'lost/stays')) === 'b'.repeat(300_000), true)
     await call(first, 'kv/deleterange', { key: b('lost/stays') })
   })
@@ -499,11 +501,11 @@ async function logIn({ cluster, checks }, browser) {
   await checks.check('login works, and the page stores no credentials', async () => {
     await browser.open('about:blank')
     await browser.open(`http://${first}/console#keys`)
-    await browser.reads('Authentication required: log in first.')
+    await browser.reads('This cluster requires a login.')
     await browser.type('Name', 'root')
     await browser.type('Password', 'wrong')
     await browser.click('Log in')
-    await browser.reads('authentication failed')
+    await browser.reads('The name or the password is wrong.')
     await browser.type('Password', 'secret')
     await browser.click('Log in')
     await browser.reads('1 key in the store.')
@@ -516,7 +518,7 @@ async function logIn({ cluster, checks }, browser) {
     await browser.reads('Watching every key.')
     const login = { name: 'root', password: 'secret' }
     await call(first, 'auth/enable', {}, (await call(first, 'auth/authenticate', login)).token)
-    await browser.reads('Authentication required: invalid auth token.')
+    await browser.reads('Your login has expired.')
     await call(first, 'kv/put', { key: b('meanwhile'), value: b('x') }, (await call(first, 'auth/authenticate', login)).token)
     await browser.type('Name', 'root')
     await browser.type('Password', 'secret')
@@ -527,7 +529,7 @@ async function logIn({ cluster, checks }, browser) {
     await browser.click('Keys')
     await browser.reads('2 keys in the store.')
     await browser.click('Log out root')
-    await browser.reads('Authentication required: log in first.')
+    await browser.reads('This cluster requires a login.')
     equal(await browser.evaluate(`document.querySelector('main').textContent.includes('meanwhile')`), false)
   })
 }
@@ -545,6 +547,7 @@ async function failures({ cluster, checks }, browser) {
       )
     }
     await cluster.kill(asked)
-    await browser.reads('The member does not respond. Showing the last known status.')
+    await browser.reads('The member does not respond. Open the console of another member:')
+    await browser.reads('Showing the last known status.')
   })
 }

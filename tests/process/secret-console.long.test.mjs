@@ -9,8 +9,6 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { openStore } from 'balsa'
-import { chromiumPath, launch } from '../../scripts/playground/browser.mjs'
-import { Browser } from '../compat/browser.mjs'
 import { execute, Running } from '../compat/checks.mjs'
 import { BALSACTL, until } from '../support/local-cluster.mjs'
 import { HOST, pickPort } from '../support/ports.mjs'
@@ -47,37 +45,6 @@ async function post(url, body, headers = {}) {
 
 const put = (url, key, headers) => post(`${url}v3/kv/put`, { key: btoa(key), value: btoa('1') }, headers)
 const { url } = await startConsole()
-
-test('a browser sees the cluster and its jobs, and edits and watches keys', {
-  skip: chromiumPath === undefined && 'needs chromium',
-}, async (t) => {
-  await b.queue('mail').add({ to: 'ann' })
-  const browser = new Browser(await (await launch()).newPage())
-  t.after(() => browser.close())
-  await browser.open(url)
-  await browser.reads('leader')
-  await browser.reads(`balsactl --endpoints ${endpoints} status`)
-  await browser.click('Jobs')
-  await browser.reads('mail')
-  await browser.click('Keys')
-  await browser.click('Allow changes')
-  await browser.click('New key')
-  await browser.type('Key', 'greeting')
-  await browser.type('Value', 'hello')
-  await browser.click('Save')
-  await browser.reads('Saved.')
-  assert.equal((await b.get('greeting')).text(), 'hello')
-  await browser.click('Watch')
-  await until(
-    async () => {
-      await b.put('watched', 'now')
-      return browser.evaluate(`document.body.innerText.includes('watched')`)
-    },
-    { what: 'the event', intervalMs: 500 },
-  )
-  assert.deepEqual(browser.complaints, [])
-  assert.deepEqual(await browser.page.context().cookies(), [])
-})
 
 test('the page keeps its security policy, and learns the endpoints', async () => {
   const response = await fetch(url, { headers: { accept: 'text/html' } })

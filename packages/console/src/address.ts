@@ -6,12 +6,22 @@ const encode = (text: string): string => encodeURIComponent(text).replaceAll('%2
 export const addressOf = (screen: string, place: string, key = ''): string =>
   `#${screen}${place === '' ? '' : `/${encode(place)}`}${key === '' ? '' : `?key=${encode(key)}`}`
 
-export function readAddress(hash: string): { readonly screen: string; readonly place: string; readonly key: string } {
-  const [, screen = '', place = '', key = ''] = /^#([^/?]*)\/?(.*?)(?:\?key=(.*))?$/.exec(hash) ?? []
+/** Builds the fragment of the form for a new key in this folder. */
+export const addressOfNewKey = (place: string): string => `${addressOf('keys', place)}?new`
+
+export interface Address {
+  readonly screen: string
+  readonly place: string
+  readonly key: string
+  readonly isNew: boolean
+}
+
+export function readAddress(hash: string): Address {
+  const [, screen = '', place = '', key = '', isNew] = /^#([^/?]*)\/?(.*?)(?:\?key=(.*)|(\?new))?$/.exec(hash) ?? []
   try {
-    return { screen, place: decodeURIComponent(place), key: decodeURIComponent(key) }
+    return { screen, place: decodeURIComponent(place), key: decodeURIComponent(key), isNew: isNew !== undefined }
   } catch {
     // The fragment was truncated or mistyped.
-    return { screen, place: '', key: '' }
+    return { screen, place: '', key: '', isNew: false }
   }
 }

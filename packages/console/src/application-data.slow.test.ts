@@ -1,7 +1,8 @@
 import { Layout } from '@balsa/kv/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { fromText, toBase64 } from './bytes.js'
+import { fromText, showKey, toBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'
+import { type Listing, listKeys } from './keys.js'
 import { startMember } from './member.test-support.js'
 import { findNamespaces, prefixOf, readQueues } from './namespaces.js'
 import { readPreviews, timeLeftText } from './previews.js'
@@ -39,7 +40,9 @@ describe("an application's data", () => {
     for (const namespace of ['', 'shop/', 'shop/büro:']) await addJob(namespace, 'mail')
     const { names, isComplete } = await findNamespaces(gateway)
     expect([names, isComplete]).toEqual([['', 'shop/', 'shop/büro:'], true])
-    expect(await readQueues(gateway, names, 2)).toMatchObject([
+    const { queues, next } = await readQueues(gateway, names, 2)
+    expect(await readQueues(gateway, names, 2, next)).toMatchObject({ queues: [{ namespace: 'shop/büro:', name: 'mail' }], next: null })
+    expect(queues).toMatchObject([
       { namespace: '', name: 'mail', waiting: 1 },
       { namespace: 'shop/', name: 'mail', waiting: 1 },
     ])
@@ -61,11 +64,45 @@ describe("an application's data", () => {
       ['enable', {}],
     ] as const)
       await gateway.call(`v3/auth/${path}`, message)
-    await expect(findNamespaces(gateway)).rejects.toMatchObject({ wantsLogin: true })
-    await expect(previewsOf('shop/name')).rejects.toMatchObject({ wantsLogin: true })
+    await expect(findNamespaces(gateway)).rejects.toMatchObject({ reason: 'login' })
+    await expect(previewsOf('shop/name')).rejects.toMatchObject({ reason: 'login' })
     await gateway.logIn('ann', 'secret')
     expect(await findNamespaces(gateway)).toEqual({ names: ['shop/'], isComplete: true })
     expect(await previewsOf('shop/name')).toMatchObject([{ text: 'tea' }])
     await expect(previewsOf('shop/name', 'inbox/name')).rejects.toMatchObject({ status: 403 })
+  })
+
+  it('is listed in pages across all ranges that the user may read', async () => {
+    const names = ['a', 'b', 'c'].flatMap((folder) => Array.from({ length: 70 }, (_, at) => `${folder}/${100 + at}`))
+    await Promise.all([...names, 'd/one', 'd/other', 'd/two'].map((name) => put(name, '')))
+    const permit = (permType: string, key: string, end = '') =>
+      ['role/grant', { name: 'some', perm: { permType, key: encode(key), range_end: encode(end) } }] as const
+    for (const [path, message] of [
+      ['user/add', { name: 'root', options: { no_password: true } }],
+      ['user/grant', { user: 'root', role: 'root' }],
+      ['role/add', { name: 'some' }],
+      permit('READ', 'a/', 'a0'),
+      permit('READ', 'a/11', 'a/12'),
+      permit('WRITE', 'b/', 'b0'),
+      permit('READWRITE', 'c/', 'c0'),
+      permit('READ', 'd/one'),
+      permit('READ', 'd/two'),
+      ['user/add', { name: 'ann', password: 'secret' }],
+      ['user/grant', { user: 'ann', role: 'some' }],
+      ['enable', {}],
+    ] as const)
+      await gateway.call(`v3/auth/${path}`, message)
+    await gateway.logIn('ann', 'secret')
+    const list = (prefix: string, folders: boolean, from: Uint8Array | null = null) =>
+      listKeys(gateway, { prefix: fromText(prefix), from, folders })
+    const namesOn = (...pages: Listing[]) => pages.flatMap(({ rows }) => rows.map(({ key }) => showKey(key)))
+
+    const first = await list('', false)
+    const second = await list('', false, first.next)
+    expect(namesOn(first, second)).toEqual([...names.filter((name) => !name.startsWith('b/')), 'd/one', 'd/two'])
+    expect(second).toMatchObject({ count: 142, isPartial: true, next: null })
+    expect(namesOn(await list('', true))).toEqual(['a/', 'c/', 'd/'])
+    expect(await list('c/', true)).toMatchObject({ count: 70, isPartial: false })
+    await expect(list('b/', true)).rejects.toMatchObject({ reason: 'permission' })
   })
 })

@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
-import { Gateway, Refused, Unreachable } from './gateway.js'
+import { Gateway, Unreachable } from './gateway.js'
 
 let server: Server
 
@@ -26,38 +26,19 @@ describe('the gateway', () => {
       else json(response, 401, { error: 'x', message: 'etcdserver: invalid auth token' })
     })
     const refusal = await gateway.call('v3/kv/range', {}).catch((error: unknown) => error)
-    expect(refusal).toMatchObject({ status: 401, wantsLogin: true, message: 'invalid auth token' })
+    expect(refusal).toMatchObject({ status: 401, reason: 'login' })
     await gateway.logIn('root', 'secret')
-    expect([await gateway.call('v3/kv/range', {}), gateway.isLoggedIn]).toEqual([{ ok: true }, true])
-    gateway.logOut()
-    await expect(gateway.call('v3/kv/range', {})).rejects.toThrow(Refused)
+    expect(await gateway.call('v3/kv/range', {})).toEqual({ ok: true })
+    expect(gateway.user).toBe('root')
   })
 
   it('distinguishes a refusal from an unreachable member', async () => {
-    expect(new Refused(400, 'user name is empty').message).toBe('log in first')
-    expect([new Refused(400, 'user name is empty').wantsLogin, new Refused(400, 'no such lease').wantsLogin]).toEqual([true, false])
     const gateway = await answering((request, response) => {
       if (request.url === '/text') response.writeHead(503).end('not ready: why\n')
       else response.destroy()
     })
-    await expect(gateway.page('text', 1000)).rejects.toThrow('not ready: why')
+    await expect(gateway.page('text', 1000)).rejects.toThrow('Not ready: why.')
     await expect(gateway.call('gone', {})).rejects.toThrow(Unreachable)
-  })
-
-  it('does not ask for a login when a 403 comes from the CORS check', () => {
-    const wantsLogin = (message: string): boolean => new Refused(403, message).wantsLogin
-    expect([wantsLogin('permission denied'), wantsLogin('pages of http://db1:2379 are not let in (--cors)')]).toEqual([true, false])
-  })
-
-  it('strips gRPC prefixes from errors, and tells whether the request may have taken effect', () => {
-    const refusals = [
-      new Refused(0, 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token'),
-      new Refused(503, 'no leader'),
-    ]
-    expect(refusals.map(({ message, wantsLogin, isCertain }) => [message, wantsLogin, isCertain])).toEqual([
-      ['invalid auth token', true, true],
-      ['no leader', false, false],
-    ])
   })
 
   it('reads a stream line by line, however it is chunked', async () => {
@@ -69,7 +50,7 @@ describe('the gateway', () => {
     const read = async (): Promise<void> => {
       for await (const message of gateway.stream('watch', {}, new AbortController().signal)) seen.push(message)
     }
-    await expect(read()).rejects.toThrow('over')
+    await expect(read()).rejects.toThrow('Over.')
     expect(seen).toEqual([{ a: 'ö' }, { a: 2 }])
   })
 })

@@ -1,26 +1,5 @@
 /** The HTTP client for the member that served the page: its status pages and its JSON gateway. */
-
-/** The member responded with an error. */
-export class Refused extends Error {
-  readonly status: number
-  /** Logging in, possibly as another user, may resolve the error. */
-  readonly wantsLogin: boolean
-  /** Whether it is certain that the request had no effect. */
-  readonly isCertain: boolean
-
-  constructor(status: number, text: string) {
-    // Strip the gRPC status that stream errors start with.
-    const message = text.replace(/^(?:rpc error: code = \w+ desc = )?(?:etcdserver: )?/, '')
-    // Reword "user name is empty", which is etcd's message for a missing login.
-    super(message.endsWith('user name is empty') ? 'log in first' : message)
-    this.name = 'Refused'
-    this.status = status
-    this.isCertain = status < 500
-    // Check the message too: as in etcd, a missing login gets status 400, and a denied watch is reported inside its stream. Do not rely on
-    // status 403, which a page from a disallowed origin also gets.
-    this.wantsLogin = status === 401 || /user name is empty|permission denied|invalid auth token/.test(message)
-  }
-}
+import { Refused } from './refusal.js'
 
 /** The member did not respond, so a write may or may not have been applied. */
 export class Unreachable extends Error {
@@ -36,16 +15,17 @@ const TIMEOUT_MS = 15_000
 
 export class Gateway {
   readonly #base: string
-  /** The login token. It is kept only in memory, so it is lost when the page closes. */
-  #token: string | null = null
+  /** The token is kept only in memory, so it is lost when the page closes. */
+  #login: { readonly user: string; readonly token: string } | null = null
 
   /** `base` is the prefix for all paths. If it is empty, they are relative to the page. */
   constructor(base = '') {
     this.#base = base
   }
 
-  get isLoggedIn(): boolean {
-    return this.#token !== null
+  /** Null before the first login. */
+  get user(): string | null {
+    return this.#login?.user ?? null
   }
 
   /** Fetches one of the member's pages as text. Rejects with Refused or Unreachable. */
@@ -55,14 +35,13 @@ export class Gateway {
   }
 
   /** Calls the JSON gateway. The response is not validated against `Answer`. */
-  async call<Answer>(path: string, message: object): Promise<Answer> {
-    const response = await this.#post(path, message, AbortSignal.timeout(TIMEOUT_MS))
-    return (await response.json().catch(unreachable)) as Answer
+  call<Answer>(path: string, message: object): Promise<Answer> {
+    return this.#call(path, message, this.#login?.token)
   }
 
   /** Yields a streaming call's messages until it ends or the signal aborts. */
   async *stream<Answer>(path: string, message: object, signal: AbortSignal): AsyncGenerator<Answer, void, undefined> {
-    const { body } = await this.#post(path, message, signal)
+    const { body } = await this.#post(path, message, this.#login?.token, signal)
     if (body === null) return
     for await (const line of linesOf(body)) {
       const { result, error } = JSON.parse(line) as { result?: Answer; error?: { message: string } }
@@ -71,19 +50,20 @@ export class Gateway {
     }
   }
 
+  /** A failed login leaves the previous one in effect. */
   async logIn(name: string, password: string): Promise<void> {
-    this.#token = null
-    const { token } = await this.call<{ token?: string }>('v3/auth/authenticate', { name, password })
+    const { token } = await this.#call<{ token?: string }>('v3/auth/authenticate', { name, password }, undefined)
     if (token === undefined) throw new Refused(0, 'Login failed: the response has no token.')
-    this.#token = token
+    this.#login = { user: name, token }
   }
 
-  logOut(): void {
-    this.#token = null
+  async #call<Answer>(path: string, message: object, token: string | undefined): Promise<Answer> {
+    const response = await this.#post(path, message, token, AbortSignal.timeout(TIMEOUT_MS))
+    return (await response.json().catch(unreachable)) as Answer
   }
 
-  #post(path: string, message: object, signal: AbortSignal): Promise<Response> {
-    const headers = { 'Content-Type': 'application/json', ...(this.#token === null ? {} : { Authorization: this.#token }) }
+  #post(path: string, message: object, token: string | undefined, signal: AbortSignal): Promise<Response> {
+    const headers = { 'Content-Type': 'application/json', ...(token === undefined ? {} : { Authorization: token }) }
     return this.#fetch(path, { method: 'POST', headers, body: JSON.stringify(message), signal })
   }
 

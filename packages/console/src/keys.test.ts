@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { fromText, showKey, toBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'
-import { countKeys, deleteIfUnchanged, deletePrefix, parentOf, putIfUnchanged, readEntry, readPage } from './keys.js'
+import { countKeys, deleteIfUnchanged, deletePrefix, listKeys, parentOf, putIfUnchanged, readEntry } from './keys.js'
 import { startMember } from './member.test-support.js'
 
 let started: Awaited<ReturnType<typeof startMember>>
@@ -62,7 +62,7 @@ describe('a write', () => {
 
 describe('key listings', () => {
   const shown = async (prefix: string, folders: boolean, from: Uint8Array | null = null) => {
-    const { rows, next } = await readPage(gateway, fromText(prefix), from, folders)
+    const { rows, next } = await listKeys(gateway, { prefix: fromText(prefix), from, folders })
     return { rows: rows.map(({ type, key }) => `${type === 'folder' ? '+' : ''}${showKey(key)}`), next }
   }
 

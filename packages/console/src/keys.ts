@@ -1,8 +1,10 @@
 import { prefixRange } from '@balsa/kv/internal'
-import type { KeyRange } from '@balsa/machine/internal'
+import { behindPrefix, type Bounds, type KeyRange, keyFromString, keyToString } from '@balsa/machine/internal'
 import { beginsWith, fromBase64, toBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'
 import { leaseId } from './leases.js'
+import { isDenied } from './refusal.js'
+import { boundsOfPrefix, readableRanges } from './rights.js'
 
 export interface Entry {
   readonly key: Uint8Array
@@ -62,7 +64,7 @@ export type Row =
   /** Represents all keys with this prefix. */
   | { readonly type: 'folder'; readonly key: Uint8Array }
 
-export interface Page {
+interface Page {
   readonly rows: readonly Row[]
   /** Where the next page begins; null when this is the last one. */
   readonly next: Uint8Array | null
@@ -74,16 +76,44 @@ const MAX_READS = 100
 const SLASH = 0x2f
 const NONE = new Uint8Array(0)
 
-/**
- * Lists one page of keys with `prefix`, without values, starting at `from`. With `folders`, keys that share a prefix up to the next slash
- * are collapsed into one row.
- */
-export async function readPage(gateway: Gateway, prefix: Uint8Array, from: Uint8Array | null, folders: boolean): Promise<Page> {
-  const { key: first, rangeEnd } = prefixRange(prefix)
+const rangeOf = ({ from, to }: Bounds): KeyRange => ({ key: keyFromString(from), rangeEnd: keyFromString(to ?? '\0') })
+
+export interface Listing extends Page {
+  /** The number of keys on all pages. */
+  readonly count: number
+  /** Whether the user may read only some of the keys with the prefix. */
+  readonly isPartial: boolean
+}
+
+export interface ListOptions {
+  readonly prefix: Uint8Array
+  /** Where the page begins; null for the first one. */
+  readonly from: Uint8Array | null
+  /** Whether keys that share a prefix up to the next slash are collapsed into one row. */
+  readonly folders: boolean
+}
+
+/** Lists one page of the keys that the user may read, without values. Rejects with Refused if the user may read none with the prefix. */
+export async function listKeys(gateway: Gateway, options: ListOptions): Promise<Listing> {
+  const list = async (ranges: readonly Bounds[]) => {
+    const counts = await Promise.all(ranges.map((range) => read(gateway, rangeOf(range), { count_only: true })))
+    return { ...(await readPage(gateway, ranges, options)), count: counts.reduce((sum, { count = 0 }) => sum + Number(count), 0) }
+  }
+  const whole = boundsOfPrefix(options.prefix)
+  try {
+    return { ...(await list([whole])), isPartial: false }
+  } catch (error) {
+    const ranges = isDenied(error) ? await readableRanges(gateway, whole) : []
+    if (ranges.length === 0) throw error
+    return { ...(await list(ranges)), isPartial: true }
+  }
+}
+
+async function readPage(gateway: Gateway, ranges: readonly Bounds[], { prefix, from, folders }: ListOptions): Promise<Page> {
   const rows: Row[] = []
-  let at = from ?? first
-  for (let reads = 0; reads < MAX_READS && rows.length < PAGE_ROWS; reads++) {
-    const { kvs = [], more = false } = await read(gateway, { key: at, rangeEnd }, { limit: PAGE_ROWS - rows.length, keys_only: true })
+  let rest = rangesFrom(ranges, from === null ? '' : keyToString(from))
+  for (let reads = 0; reads < MAX_READS && rows.length < PAGE_ROWS && rest[0] !== undefined; reads++) {
+    const { kvs = [], more = false } = await read(gateway, rangeOf(rest[0]), { limit: PAGE_ROWS - rows.length, keys_only: true })
     for (const wire of kvs) {
       const { key, modRevision } = entryOf(wire)
       const folder = folders ? folderOf(key, prefix) : null
@@ -91,12 +121,20 @@ export async function readPage(gateway: Gateway, prefix: Uint8Array, from: Uint8
       if (folder === null) rows.push({ type: 'key', key, modRevision })
       else if (last?.type !== 'folder' || !beginsWith(key, last.key)) rows.push({ type: 'folder', key: folder })
     }
-    const last = rows.at(-1)
-    if (!more || last === undefined) return { rows, next: null }
-    // Skip the rest of the folder.
-    at = last.type === 'folder' ? prefixRange(last.key).rangeEnd : Uint8Array.of(...last.key, 0)
+    rest = rangesAfter(more ? rest : rest.slice(1), rows.at(-1))
   }
-  return { rows, next: at }
+  return { rows, next: rest[0] === undefined ? null : keyFromString(rest[0].from) }
+}
+
+const rangesFrom = (ranges: readonly Bounds[], start: string): readonly Bounds[] =>
+  ranges.filter(({ to }) => to === null || to > start).map(({ from, to }) => ({ from: from > start ? from : start, to }))
+
+/** Skips the row's key, or the rest of its folder. */
+function rangesAfter(ranges: readonly Bounds[], row: Row | undefined): readonly Bounds[] {
+  if (row === undefined) return ranges
+  const key = keyToString(row.key)
+  const start = row.type === 'folder' ? behindPrefix(key) : `${key}\0`
+  return start === null ? [] : rangesFrom(ranges, start)
 }
 
 function folderOf(key: Uint8Array, prefix: Uint8Array): Uint8Array | null {

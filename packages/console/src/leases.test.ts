@@ -12,7 +12,7 @@ afterAll(() => started.close())
 
 it('lists leases with their keys and remaining time, and deletes the keys on revocation', async () => {
   const { gateway } = started
-  expect(await readLeases(gateway, 10)).toEqual({ leases: [], total: 0 })
+  expect(await readLeases(gateway, 10)).toEqual({ leases: [], total: 0, next: null })
   const granted: string[] = []
   for (const TTL of [60, 600]) granted.push((await gateway.call<{ ID: string }>('v3/lease/grant', { TTL })).ID)
   for (const name of ['lock/a', 'lock/b']) await gateway.call('v3/kv/put', { key: toBase64(fromText(name)), value: '', lease: granted[0] })
@@ -40,7 +40,7 @@ it('refuses to list leases for a user who may not read all their keys', async ()
   ] as const)
     await gateway.call(`v3/auth/${path}`, message)
   await gateway.logIn('guest', 'guest')
-  await expect(readLeases(gateway, 10)).rejects.toThrow('permission denied')
+  await expect(readLeases(gateway, 10)).rejects.toMatchObject({ reason: 'permission' })
   await gateway.logIn('root', 'root')
   const { leases } = await readLeases(gateway, 10)
   expect(new Map(leases.map(({ grantedSeconds, keys }) => [grantedSeconds, keys]))).toEqual(

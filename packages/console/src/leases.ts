@@ -1,6 +1,7 @@
 /** A lease and its attached keys. Locks, elections and presence are built on leases. */
 import { fromBase64 } from './bytes.js'
-import { type Gateway, Refused } from './gateway.js'
+import type { Gateway } from './gateway.js'
+import { isDenied } from './refusal.js'
 
 export interface Lease {
   /** The id in hexadecimal, as `balsactl` shows it. */
@@ -16,38 +17,41 @@ export interface LeasePage {
   readonly leases: readonly Lease[]
   /** The total number of leases, including those not listed. */
   readonly total: number
+  /** The id with which the next page begins; null on the last page. */
+  readonly next: string | null
 }
 
 const ID_DIGITS = 16
-const FORBIDDEN = 403
 
 /** Converts the gateway's decimal lease id to hexadecimal. */
 export const leaseId = (ID: string): string => BigInt.asUintN(64, BigInt(ID)).toString(16).padStart(ID_DIGITS, '0')
 
-/** Reads the first `limit` leases, and omits any that have just expired. */
-export async function readLeases(gateway: Gateway, limit: number): Promise<LeasePage> {
+/** Reads `limit` leases in the order of their ids, starting at `from`. Omits any that have just expired. */
+export async function readLeases(gateway: Gateway, limit: number, from = ''): Promise<LeasePage> {
   const { leases = [] } = await gateway.call<{ leases?: readonly { ID: string }[] }>('v3/lease/leases', {})
-  const found = await Promise.all(leases.slice(0, limit).map(({ ID }) => readLease(gateway, ID)))
-  return { leases: found.filter((lease) => lease !== null), total: leases.length }
+  const ids = leases.map(({ ID }) => leaseId(ID)).filter((id) => id >= from)
+  ids.sort()
+  const found = await Promise.all(ids.slice(0, limit).map((id) => readLease(gateway, id)))
+  return { leases: found.filter((lease) => lease !== null), total: leases.length, next: ids[limit] ?? null }
 }
 
-async function readLease(gateway: Gateway, ID: string): Promise<Lease | null> {
+async function readLease(gateway: Gateway, id: string): Promise<Lease | null> {
   interface TimeToLive {
     readonly TTL?: string
     readonly grantedTTL?: string
     readonly keys?: readonly string[]
   }
-  const ask = (keys: boolean): Promise<TimeToLive> => gateway.call('v3/lease/timetolive', { ID, keys })
+  const ask = (keys: boolean): Promise<TimeToLive> => gateway.call('v3/lease/timetolive', { ID: wireId(id), keys })
   // If the user may not read a lease's keys, show the lease without them instead of failing the whole list.
   const hidden = (error: unknown): null => {
-    if (error instanceof Refused && error.status === FORBIDDEN) return null
+    if (isDenied(error)) return null
     throw error
   }
   const full = await ask(true).catch(hidden)
   const { TTL = '0', grantedTTL = '0' } = full ?? (await ask(false))
   if (Number(TTL) < 0) return null
   const keys = full === null ? null : (full.keys ?? []).map(fromBase64)
-  return { id: leaseId(ID), leftSeconds: Number(TTL), grantedSeconds: Number(grantedTTL), keys }
+  return { id, leftSeconds: Number(TTL), grantedSeconds: Number(grantedTTL), keys }
 }
 
 const wireId = (id: string): string => BigInt.asIntN(64, BigInt(`0x${id}`)).toString()

@@ -74,7 +74,7 @@ describe('an interrupted watch', () => {
 
   it('resumes a watch at the compacted revision, and reports the reason', async () => {
     const { asked, errors } = await run([[{ canceled: true, compact_revision: '50', cancel_reason: 'compacted' }]])
-    expect([asked, errors[0]]).toEqual([[undefined, '50'], 'compacted'])
+    expect([asked, errors[0]]).toEqual([[undefined, '50'], 'Compacted.'])
   })
 
   it('reports the gap when missed events were compacted', async () => {
@@ -90,13 +90,13 @@ describe('an interrupted watch', () => {
 
   it('gives up on a watch that is refused with "permission denied"', async () => {
     const { ended } = await run([[{ canceled: true, cancel_reason: 'etcdserver: permission denied' }]])
-    await expect(ended).rejects.toMatchObject({ wantsLogin: true })
+    await expect(ended).rejects.toMatchObject({ reason: 'permission' })
   })
 
   it('resumes a watch without a gap after a new login', async () => {
     const place = new WatchPosition(fromText('k'))
     const { ended } = await run([[{ events: [event(9)] }, { canceled: true, cancel_reason: 'etcdserver: invalid auth token' }]], place)
-    await expect(ended).rejects.toMatchObject({ wantsLogin: true })
+    await expect(ended).rejects.toMatchObject({ reason: 'login' })
     expect((await run([], place)).asked).toEqual(['10'])
   })
 })

@@ -3,8 +3,9 @@ import { messageOf } from '@balsa/raft/internal'
 import { showKey } from './bytes.js'
 import { preview } from './content.js'
 import { formatCount } from './format.js'
-import { type Gateway, Refused } from './gateway.js'
+import type { Gateway } from './gateway.js'
 import { type Entry, entryOf, wireRange } from './keys.js'
+import { Refused } from './refusal.js'
 
 export interface WatchEvent {
   readonly type: 'put' | 'delete'
@@ -55,12 +56,15 @@ export async function follow(
   while (!signal.aborted) {
     const request = { ...range, ...(place.from === 0 ? {} : { start_revision: String(place.from) }) }
     try {
-      for await (const message of gateway.stream<WireWatch>('v3/watch', { create_request: request }, signal))
+      for await (const message of gateway.stream<WireWatch>('v3/watch', { create_request: request }, signal)) {
+        // The stream may still yield what it has buffered, but another watch may have taken over.
+        if (signal.aborted) return
         deliver(message, place, follower)
+      }
       follower.onError('The member has ended the stream.')
     } catch (error) {
       if (signal.aborted) return
-      if (error instanceof Refused && (error.wantsLogin || (error.status > 0 && error.status < 500))) throw error
+      if (error instanceof Refused && (error.reason !== 'other' || (error.status > 0 && error.status < 500))) throw error
       follower.onError(messageOf(error))
     }
     await pause(signal)

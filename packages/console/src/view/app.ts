@@ -1,11 +1,12 @@
 /** The console's entry point: the header, the screens and the polling loop. */
 import { messageOf } from '@balsa/raft/internal'
 import type { ClusterReport } from '@balsa/server/internal'
-import { addressOf, readAddress } from '../address.js'
+import { readAddress } from '../address.js'
 import { roleOf } from '../cluster.js'
 import { Commands } from '../commands.js'
-import { Gateway, Refused } from '../gateway.js'
+import { Gateway } from '../gateway.js'
 import { parseMetrics } from '../metrics.js'
+import { isDenied, needsLogin } from '../refusal.js'
 import { Samples } from '../samples.js'
 import { Value } from '../value.js'
 import { clusterScreen } from './cluster-screen.js'
@@ -16,6 +17,7 @@ import { jobsScreen } from './jobs-screen.js'
 import { keysScreen } from './keys-screen.js'
 import { leasesScreen } from './leases-screen.js'
 import { metricsScreen } from './metrics-screen.js'
+import { otherMembers } from './other-members.js'
 import { watchScreen } from './watch-screen.js'
 
 const SCREENS = {
@@ -41,15 +43,15 @@ function endpoint(): string {
   return protocol === 'https:' ? `https://${hostname}:${port || 443}` : `${hostname}:${port || 80}`
 }
 
-function createContext(user: Value<string | null>): Context {
+function createContext(isLoginWanted: Value<boolean>): Context {
   const gateway = new Gateway()
   const login = new Value(0)
-  const explain = (error: unknown): string => {
-    if (error instanceof Refused && error.wantsLogin)
-      showLogIn(gateway, error.message, (name) => {
-        user.set(name)
-        login.set(login.current + 1)
-      })
+  const explain = (error: unknown, attempt: string): string => {
+    if (isDenied(error)) return `${gateway.user ?? 'This user'} has no permission to ${attempt}.`
+    if (needsLogin(error)) {
+      isLoginWanted.set(true)
+      showLogIn(gateway, error.message, () => login.set(login.current + 1))
+    }
     return messageOf(error)
   }
   return {
@@ -86,8 +88,8 @@ async function poll(context: Context): Promise<void> {
   setTimeout(() => void poll(context), POLL_MS)
 }
 
-function header(context: Context, user: Value<string | null>, links: readonly HTMLElement[]): HTMLElement {
-  const { gateway, seen, mayChange } = context
+function header(context: Context, isLoginWanted: Value<boolean>, links: readonly HTMLElement[]): HTMLElement {
+  const { gateway, seen, mayChange, login } = context
   const who = h('p', { class: 'who' })
   seen.watch(({ report, trouble }) => {
     const responder = report?.members.find(({ id }) => id === report.askedId)
@@ -97,29 +99,33 @@ function header(context: Context, user: Value<string | null>, links: readonly HT
     document.title = responder === undefined ? 'Balsa' : `${responder.name} – Balsa`
   })
   const allow = h('input', { type: 'checkbox', role: 'switch', onchange: () => mayChange.set(allow.checked) })
-  const logOut = button('', () => {
-    gateway.logOut()
-    // Reload to discard the values, events and leases that this user has read.
-    location.reload()
+  const logIn = button('', () => {
+    const reason = gateway.user === null ? 'This cluster requires a login.' : `You are logged in as ${gateway.user}.`
+    showLogIn(gateway, reason, () => login.set(login.current + 1))
   })
-  user.watch((name) => {
-    logOut.hidden = name === null
-    setText(logOut, `Log out ${name ?? ''}`)
+  // A reload discards the token, and the values, events and leases that this user has read.
+  const logOut = button('', () => location.reload())
+  isLoginWanted.watch((isWanted) => (logIn.hidden = !isWanted))
+  login.watch(() => {
+    logOut.hidden = gateway.user === null
+    setText(logIn, gateway.user === null ? 'Log in …' : 'Change user …')
+    setText(logOut, `Log out ${gateway.user ?? ''}`)
   })
-  const right = h('div', { class: 'row right' }, logOut, h('label', { class: 'check' }, allow, 'Allow changes'))
+  const right = h('div', { class: 'row right' }, logIn, logOut, h('label', { class: 'check' }, allow, 'Allow changes'))
   return h('header', {}, h('strong', { class: 'brand' }, 'Balsa'), who, h('nav', { 'aria-label': 'Screens' }, ...links), right)
 }
 
 function start(): void {
-  const user = new Value<string | null>(null)
-  const context = createContext(user)
+  const isLoginWanted = new Value(false)
+  const context = createContext(isLoginWanted)
   const made = new Map<ScreenName, Screen>()
-  const main = h('main')
+  const main = h('main', {}, otherMembers(context))
   const links = NAMES.map((name) => h('a', { href: `#${name}` }, SCREENS[name].title))
   const show = (): void => {
-    const { screen: named, place, key } = readAddress(location.hash)
-    const wanted = NAMES.find((name) => name === named) ?? 'cluster'
+    const address = readAddress(location.hash)
+    const wanted = NAMES.find((name) => name === address.screen) ?? 'cluster'
     const screen = made.get(wanted) ?? SCREENS[wanted].make(context)
+    const wasHidden = !screen.element.checkVisibility()
     // Screens are hidden, not removed, so that a watch keeps running and unsaved edits survive.
     if (!made.has(wanted)) main.append(screen.element)
     made.set(wanted, screen)
@@ -129,11 +135,11 @@ function start(): void {
       if (link === undefined) return
       setAttribute(link, 'aria-current', name === wanted ? 'page' : false)
       // Update the navigation link, so that the user later returns to the same folder and key on this screen.
-      if (name === wanted) link.href = addressOf(wanted, place, key)
+      if (name === address.screen) link.href = location.hash
     })
-    screen.show?.(place, key)
+    screen.show?.(address, wasHidden)
   }
-  document.body.append(header(context, user, links), main)
+  document.body.append(header(context, isLoginWanted, links), main)
   addEventListener('hashchange', show)
   show()
   void poll(context)

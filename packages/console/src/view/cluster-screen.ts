@@ -4,6 +4,7 @@ import { alarmTexts, healthOf, lagOf, type LogScale, logScale, placeOn, quorumVe
 import { formatBytes, formatCount } from '../format.js'
 import type { Context, Screen, Seen } from './context.js'
 import { commandLine, facts, h, setAttribute, setChildren, setText, table, tableRow } from './dom.js'
+import { consoleAt } from './other-members.js'
 
 const COLUMNS = ['Member', 'Role', 'Term', 'Health', 'Log', 'Lag', 'Version', 'Client port'] as const
 
@@ -24,8 +25,8 @@ export function clusterScreen({ seen, commands }: Context): Screen {
   const show = ({ report, trouble }: Seen): void => {
     setAttribute(members, 'class', trouble === null ? 'members' : 'members stale')
     if (report === null || trouble !== null) {
-      setAttribute(verdict, 'data-level', trouble === null ? 'none' : 'bad')
-      setText(verdict, trouble === null ? 'Loading …' : `${trouble}${report === null ? '' : ' Showing the last known status.'}`)
+      setAttribute(verdict, 'data-level', 'none')
+      setText(verdict, report === null ? 'Loading …' : 'Showing the last known status.')
       if (report === null) return
     } else {
       const now = quorumVerdict(report)
@@ -105,7 +106,7 @@ class MemberRow {
     setText(this.#version, status?.version ?? '')
     // A member that responds has announced its address, if it has one. An application's members usually have only peer ports.
     setText(this.#clients, clientAddress || (status === null ? 'unknown' : 'none'))
-    setAttribute(this.#clients, 'href', clientAddress === '' ? false : `${location.protocol}//${clientAddress}/console`)
+    setAttribute(this.#clients, 'href', clientAddress === '' ? false : consoleAt(clientAddress))
   }
 }
 

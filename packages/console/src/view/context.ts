@@ -1,4 +1,5 @@
 import type { ClusterReport } from '@balsa/server/internal'
+import type { Address } from '../address.js'
 import type { Commands } from '../commands.js'
 import type { Gateway } from '../gateway.js'
 import type { Samples } from '../samples.js'
@@ -20,12 +21,15 @@ export interface Context {
   readonly mayChange: Value<boolean>
   /** A counter that changes after each login. */
   readonly login: Value<number>
-  /** Returns an error's message for display, and opens the login dialog if logging in may help. */
-  readonly explain: (error: unknown) => string
+  /**
+   * Returns an error as a sentence, and opens the login dialog if a login is missing. `attempt` completes "ann has no permission to",
+   * because a member's refusal names neither the user nor the permission.
+   */
+  readonly explain: (error: unknown, attempt: string) => string
 }
 
 export interface Screen {
   readonly element: HTMLElement
-  /** Called whenever the screen is shown, or its part of the URL changes. */
-  show?(place: string, key: string): void
+  /** Called whenever the screen is shown, or its part of the URL changes. `wasHidden` tells the two apart. */
+  show?(address: Address, wasHidden: boolean): void
 }

@@ -44,7 +44,7 @@ export function confirm({ title, text, act, typed, more }: Question): Promise<bo
 let isLogInOpen = false
 
 /** Opens the login dialog, unless it is already open. Calls `done` after a successful login. */
-export function showLogIn(gateway: Gateway, reason: string, done: (name: string) => void): void {
+export function showLogIn(gateway: Gateway, reason: string, done: () => void): void {
   if (isLogInOpen) return
   isLogInOpen = true
   const name = h('input', { name: 'name', autocomplete: 'username', required: true, autocapitalize: 'none', spellcheck: 'false' })
@@ -55,7 +55,7 @@ export function showLogIn(gateway: Gateway, reason: string, done: (name: string)
   const form = h(
     'form',
     {},
-    h('p', {}, `Authentication required: ${reason}. Credentials are sent to this member only and are not stored.`),
+    h('p', {}, `${reason} Credentials are sent to this member only and are not stored.`),
     h('label', {}, 'Name', name),
     h('label', {}, 'Password', password),
     trouble,
@@ -69,7 +69,7 @@ export function showLogIn(gateway: Gateway, reason: string, done: (name: string)
     gateway.logIn(name.value, password.value).then(
       () => {
         dialog.close()
-        done(name.value)
+        done()
       },
       (error: unknown) => {
         enter.disabled = false

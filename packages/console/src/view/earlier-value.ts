@@ -1,11 +1,10 @@
 /** Shows a key's previous values, one revision further back with each click. */
-import { bestFormat, headOf, write } from '../content.js'
+import { showKey } from '../bytes.js'
 import { formatCount } from '../format.js'
 import { type Entry, readEntry } from '../keys.js'
 import type { Context } from './context.js'
 import { button, commandLine, h } from './dom.js'
-
-const MAX_SHOWN_BYTES = 256 * 1024
+import { MAX_SHOWN_BYTES, storedValue } from './stored-value.js'
 
 export class EarlierValue {
   readonly element = h('div', { class: 'earlier' })
@@ -21,7 +20,10 @@ export class EarlierValue {
     this.#take = button('Copy to editor', () => {
       if (this.#entry !== null) take(this.#entry.value)
     })
-    context.mayChange.watch((may) => (this.#take.hidden = !may))
+  }
+
+  allow(isEditable: boolean): void {
+    this.#take.hidden = !isEditable
   }
 
   /** Resets the view, so that the next click shows the value before `entry`. */
@@ -39,19 +41,20 @@ export class EarlierValue {
     const { gateway, explain, commands } = this.#context
     const newer = this.#entry
     if (newer === null) return
-    const found = await readEntry(gateway, newer.key, newer.modRevision - 1).catch((error: unknown) => explain(error))
-    // Drop the result if the user has opened another key or reloaded this one meanwhile.
+    const attempt = `read the key ${showKey(newer.key)}`
+    const found = await readEntry(gateway, newer.key, newer.modRevision - 1).catch((error: unknown) => explain(error, attempt))
+    // Drop the result if the user has reloaded the key meanwhile.
     if (newer !== this.#entry || found === null) return
     if (typeof found === 'string') {
-      this.element.replaceChildren(h('p', { class: 'note', role: 'status' }, `Value before revision ${newer.modRevision}: ${found}`))
+      const text = `The value before revision ${formatCount(newer.modRevision)} cannot be shown. ${found}`
+      this.element.replaceChildren(h('p', { class: 'note', role: 'status' }, text))
       return
     }
     this.#reach(found)
-    const value = headOf(found.value, MAX_SHOWN_BYTES)
     this.element.replaceChildren(
       h('h3', {}, `Revision ${formatCount(found.modRevision)}, version ${formatCount(found.version)}`),
-      h('pre', { tabindex: 0 }, write(value, bestFormat(value)) ?? ''),
-      h('div', { class: 'row' }, ...(value === found.value ? [this.#take] : [])),
+      ...storedValue(found.value),
+      h('div', { class: 'row' }, ...(found.value.length <= MAX_SHOWN_BYTES ? [this.#take] : [])),
       commandLine(commands.get(found.key, found.modRevision)),
     )
   }

@@ -4,31 +4,52 @@
  */
 import type { JobInfo } from '@balsa/kv'
 import { CRON_PREFIX, Layout, QueueManager, type QueueSummary } from '@balsa/kv/internal'
-import { addressOf } from '../address.js'
+import { type Address, addressOf } from '../address.js'
 import { formatCount, formatDuration, plural } from '../format.js'
-import { Refused } from '../gateway.js'
 import { transactOver } from '../jobs.js'
-import { findNamespaces, type NamespacedQueue, type Namespaces, prefixOf, readQueues } from '../namespaces.js'
+import { findNamespaces, type NamespacedQueue, type Namespaces, prefixOf, type QueuePage, readQueues } from '../namespaces.js'
 import type { Context, Screen } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, h, setAttribute, setChildren, setText, table, tableRow } from './dom.js'
+import { Loader } from './loader.js'
+import { Pager } from './pager.js'
 
 const QUEUE_COLUMNS = ['Queue', 'Waiting', 'Oldest', 'Running', 'Dead', 'Workers'] as const
 const SCHEDULE_COLUMNS = ['Schedule', 'Pattern', 'Last run', 'Next run', 'Overdue', 'Waiting', 'Running', 'Dead', 'Workers'] as const
 const JOB_COLUMNS = ['Job', 'State', 'Failures', 'Details', ''] as const
-/** The most queues shown, because each queue takes one or two requests per refresh. */
-const MAX_QUEUES = 100
+/** Each queue of a page takes one or two requests per refresh. */
+const PAGE_QUEUES = 100
 /** The search for namespaces reads many keys, so refreshes reuse its result for this long. */
 const SEARCH_REUSE_MS = 30_000
 /** A healthy tick starts within this time. */
 const OVERDUE_MS = 2000
-const MAX_JOBS = 20
-const MAX_PAYLOAD_LENGTH = 2000
+/** A page has this many jobs in each state. */
+const PAGE_JOBS = 20
+const STATES = ['running', 'dead', 'waiting'] as const
+
+interface JobPage {
+  readonly jobs: readonly JobInfo<unknown>[]
+  /** How many jobs of each state the next page skips; null on the last page. */
+  readonly next: number | null
+}
+
+interface Loaded {
+  readonly queues: QueuePage
+  readonly jobs: JobPage
+  /** Whether the search for namespaces has covered the whole store. */
+  readonly isComplete: boolean
+}
 
 type Cell = string | HTMLElement
 
 const timeText = (timeMs: number | null): string =>
   timeMs === null ? 'never' : new Date(timeMs).toLocaleString('sv', { timeZoneName: 'short' })
+
+/** A payload may have a megabyte, so the text is rendered only when the user opens it. */
+function folded(summary: string, text: () => string): HTMLElement {
+  const body = h('pre', { tabindex: 0 })
+  return h('details', {}, h('summary', { onclick: () => setText(body, text()) }, summary), body)
+}
 
 /** A table that keeps the elements of unchanged rows, so that focus, selection and open details survive a refresh. */
 class Rows<Item> {
@@ -93,11 +114,12 @@ class JobsScreen implements Screen {
   #search: (Namespaces & { readonly atMs: number }) | null = null
   #namespace = ''
   #selected = ''
-  /** Counts loads, so that the result of an outdated one is dropped. */
-  #loads = 0
-  #isLoading = false
-  /** Set when a load needs a login. It stops automatic refreshes, which would keep reopening the login dialog. */
-  #isRefused = false
+  readonly #queuePager = new Pager<NamespacedQueue>('Pages of queues', () => this.#loader.load())
+  readonly #jobPager = new Pager<number>('Pages of jobs', () => this.#loader.load())
+  /** Off by default, because listing a group reads the keys of all its jobs. */
+  readonly #whole = h('input', { type: 'checkbox', onchange: () => this.#restartJobs() })
+  readonly #wholeLabel = h('label', { class: 'check' }, this.#whole, 'Also jobs that wait behind another of their group')
+  readonly #loader: Loader<Loaded>
 
   constructor(context: Context) {
     this.#context = context
@@ -113,35 +135,48 @@ class JobsScreen implements Screen {
       h('button', {}, 'Open'),
       this.#all,
     )
-    const tables = [this.#queues.element, this.#schedules.element]
-    this.element = h('div', {}, form, this.#status, ...tables, this.#title, this.#about, this.#trouble, this.#jobs.element, this.#command)
-    const reload = (): void => void (this.element.isConnected && !this.element.hidden && this.#load())
-    context.sampledAtMs.watch(() => void (this.#isLoading || this.#isRefused || reload()))
-    context.login.watch(() => {
-      this.#search = null
-      reload()
+    const queues = [this.#status, this.#queues.element, this.#schedules.element, this.#queuePager.element]
+    const jobs = [this.#title, this.#wholeLabel, this.#about, this.#trouble, this.#jobs.element, this.#jobPager.element]
+    this.element = h('div', {}, form, ...queues, ...jobs, this.#command)
+    // This listener must run before the loader's, because another user may read other namespaces.
+    context.login.watch(() => (this.#search = null))
+    this.#loader = new Loader(context, {
+      screen: this.element,
+      isPolled: true,
+      read: () => this.#read(),
+      show: (loaded) => this.#showLoaded(loaded),
+      fail: (error) => this.#showFailure(error),
     })
-    context.mayChange.watch(reload)
+    context.mayChange.watch(() => void (this.element.checkVisibility() && this.#loader.load()))
   }
 
-  show(namespace: string, queue: string): void {
+  show({ place: namespace, key: queue }: Address): void {
+    if (namespace !== this.#namespace) this.#queuePager.reset()
     this.#namespace = this.#field.value = namespace
     this.#selected = queue
     this.#all.hidden = namespace === ''
+    this.#wholeLabel.hidden = queue === ''
     if (queue === '') this.#search = null
-    this.#jobs.show([], null)
     setText(this.#title, queue === '' ? '' : `Jobs of ${queue}`)
-    for (const element of [this.#about, this.#trouble]) setText(element, '')
     this.#command.replaceChildren(
       commandLine(this.#context.commands.jobs(queue === '' ? 'list' : 'show', namespace, queue === '' ? [] : [queue])),
     )
-    void this.#load()
+    this.#restartJobs()
   }
 
-  async #readQueues(): Promise<{ readonly all: readonly NamespacedQueue[]; readonly isComplete: boolean }> {
+  #restartJobs(): void {
+    this.#jobs.show([], null)
+    this.#jobPager.reset()
+    for (const element of [this.#about, this.#trouble]) setText(element, '')
+    void this.#loader.load()
+  }
+
+  async #read(): Promise<Loaded> {
     const { names, isComplete } = this.#namespace === '' ? await this.#findNamespaces() : { names: [this.#namespace], isComplete: true }
-    // If the user may read no namespace, the member's refusal explains that, and offers a login.
-    return { all: await readQueues(this.#context.gateway, names.length === 0 ? [''] : names, MAX_QUEUES), isComplete }
+    // If the user may read no namespace, the member's refusal explains that.
+    const reading = readQueues(this.#context.gateway, names.length === 0 ? [''] : names, PAGE_QUEUES, this.#queuePager.start)
+    const [queues, jobs] = await Promise.all([reading, this.#readJobs()])
+    return { queues, jobs, isComplete }
   }
 
   async #findNamespaces(): Promise<Namespaces> {
@@ -155,48 +190,44 @@ class JobsScreen implements Screen {
     return new QueueManager(transactOver(this.#context.gateway), new Layout(this.#selected, prefixOf(this.#namespace)), Date.now)
   }
 
-  async #load(): Promise<void> {
-    const { explain, mayChange } = this.#context
-    const load = ++this.#loads
-    this.#isLoading = true
-    try {
-      const [{ all, isComplete }, jobs] = await Promise.all([this.#readQueues(), this.#readJobs()])
-      if (load !== this.#loads) return
-      const [queues, schedules] = [all.filter(({ schedule }) => schedule === null), all.filter(({ schedule }) => schedule !== null)]
-      this.#queues.show(queues, [this.#namespace, this.#selected])
-      this.#schedules.show(schedules, [this.#namespace, this.#selected])
-      this.#jobs.show(jobs, mayChange.current)
-      const found = `${plural(queues.length, 'queue')} and ${plural(schedules.length, 'schedule')}`
-      const more = all.length < MAX_QUEUES ? '' : ` Only the first ${MAX_QUEUES} are shown.`
-      const status =
-        all.length === 0
-          ? 'No queues or schedules. They appear once store.queue or store.cron is in use.'
-          : `${found}. Select one to see its jobs.${more}`
-      setText(
-        this.#status,
-        isComplete ? status : `${status} The store is too large to search completely: type a namespace if it is missing.`,
-      )
-      const limits = `The first ${MAX_JOBS} in each state are shown, and of a group only the next one.`
-      setText(this.#about, this.#selected === '' ? '' : jobs.length === 0 ? 'No jobs.' : limits)
-      this.#isRefused = false
-    } catch (error) {
-      if (load !== this.#loads) return
-      this.#isRefused = error instanceof Refused && error.wantsLogin
-      setText(this.#status, `The jobs cannot be read: ${explain(error)}`)
-    }
-    this.#isLoading = false
-  }
-
-  async #readJobs(): Promise<JobInfo<unknown>[]> {
-    if (this.#selected === '') return []
+  async #readJobs(): Promise<JobPage> {
+    if (this.#selected === '') return { jobs: [], next: null }
     const manager = this.#manager()
+    const skip = this.#jobPager.start ?? 0
     const read = async (state: JobInfo<unknown>['state']): Promise<JobInfo<unknown>[]> => {
       const jobs: JobInfo<unknown>[] = []
-      for await (const job of manager.list(state))
-        if (jobs.push({ ...job, data: JSON.stringify(job.data ?? null).slice(0, MAX_PAYLOAD_LENGTH) }) >= MAX_JOBS) break
+      for await (const job of manager.list(state, this.#whole.checked, skip)) if (jobs.push(job) > PAGE_JOBS) break
       return jobs
     }
-    return (await Promise.all([read('running'), read('dead'), read('waiting')])).flat()
+    const lists = await Promise.all(STATES.map(read))
+    const hasMore = lists.some(({ length }) => length > PAGE_JOBS)
+    return { jobs: lists.flatMap((jobs) => jobs.slice(0, PAGE_JOBS)), next: hasMore ? skip + PAGE_JOBS : null }
+  }
+
+  #showLoaded({ queues: { queues: all, next }, jobs, isComplete }: Loaded): void {
+    const queues = all.filter(({ schedule }) => schedule === null)
+    const schedules = all.filter(({ schedule }) => schedule !== null)
+    this.#queues.show(queues, [this.#namespace, this.#selected])
+    this.#schedules.show(schedules, [this.#namespace, this.#selected])
+    this.#queuePager.show(next)
+    const found = `${plural(queues.length, 'queue')} and ${plural(schedules.length, 'schedule')}.${this.#queuePager.text}`
+    const isEmpty = all.length === 0 && this.#queuePager.start === null
+    const status = isEmpty
+      ? 'No queues or schedules. They appear once store.queue or store.cron is in use.'
+      : `${found} Select one to see its jobs.`
+    setText(this.#status, isComplete ? status : `${status} The store is too large to search completely: type a namespace if it is missing.`)
+    this.#jobs.show(jobs.jobs, this.#context.mayChange.current)
+    this.#jobPager.show(jobs.next)
+    const about = jobs.jobs.length === 0 ? 'No jobs.' : `A page has up to ${PAGE_JOBS} jobs in each state.`
+    setText(this.#about, this.#selected === '' ? '' : about + this.#jobPager.text)
+  }
+
+  #showFailure(error: unknown): void {
+    for (const rows of [this.#queues, this.#schedules, this.#jobs]) rows.show([], null)
+    for (const pager of [this.#queuePager, this.#jobPager]) pager.show(null)
+    setText(this.#about, '')
+    const attempt = `read the keys below ${this.#namespace}_jobs/`
+    setText(this.#status, `The jobs cannot be read. ${this.#context.explain(error, attempt)}`)
   }
 
   #link({ namespace, name }: NamespacedQueue, label: string): HTMLElement {
@@ -213,9 +244,12 @@ class JobsScreen implements Screen {
 
   #jobCells({ id, group, state, atMs, failures, crashes, error, data }: JobInfo<unknown>): Cell[] {
     const note = (text: string): HTMLElement => h('div', { class: 'positions' }, text)
-    const folded = (summary: string, text: string): HTMLElement => h('details', {}, h('summary', {}, summary), h('pre', {}, text))
+    const details = [
+      ...(typeof error === 'string' ? [folded(error.split('\n')[0] ?? '', () => error)] : []),
+      folded('Payload', () => JSON.stringify(data ?? null)),
+    ]
     const actions = [
-      ...(state === 'dead' ? [button('Retry', () => this.#act('retry', id))] : []),
+      ...(state === 'dead' ? [button('Retry', () => this.#act('retry', this.#manager(), id))] : []),
       button('Cancel …', () => this.#cancel(id, state)),
     ]
     return [
@@ -232,25 +266,28 @@ class JobsScreen implements Screen {
         formatCount(failures),
         ...(crashes === 0 ? [] : [note(`and ${formatCount(crashes)} ${crashes === 1 ? 'crash' : 'crashes'}`)]),
       ),
-      h('div', {}, ...(typeof error === 'string' ? [folded(error.split('\n')[0] ?? '', error)] : []), folded('Payload', String(data))),
+      h('div', {}, ...details),
       h('span', { class: 'actions' }, ...(this.#context.mayChange.current ? actions : [])),
     ]
   }
 
   async #cancel(id: string, state: JobInfo<unknown>['state']): Promise<void> {
+    // Capture the queue, because Back can change it while the dialog is open.
+    const manager = this.#manager()
     const agreed = await confirm({
       title: `Cancel ${id}?`,
       text: `The job and its payload are deleted.${state === 'running' ? ' Its handler is aborted, and cannot commit.' : ''}`,
       act: 'Delete the job',
       more: commandLine(this.#context.commands.jobs('cancel', this.#namespace, [this.#selected, id])),
     })
-    if (agreed) await this.#act('cancel', id)
+    if (agreed) await this.#act('cancel', manager, id)
   }
 
-  async #act(action: 'retry' | 'cancel', id: string): Promise<void> {
-    const isDone = this.#manager()[action](id)
-    setText(this.#trouble, await isDone.then((done) => (done ? '' : `Job ${id} has changed meanwhile.`), this.#context.explain))
-    await this.#load()
+  async #act(action: 'retry' | 'cancel', manager: QueueManager, id: string): Promise<void> {
+    const explain = (error: unknown): string => `Job ${id}: ${this.#context.explain(error, 'write the keys of its queue')}`
+    setText(this.#trouble, '')
+    setText(this.#trouble, await manager[action](id).then((done) => (done ? '' : `Job ${id} has changed meanwhile.`), explain))
+    await this.#loader.load()
   }
 }
 

@@ -1,21 +1,25 @@
 /** The keys screen: a page of keys with their previews, and the panel of the selected key. */
 import { bytesEqual } from '@balsa/machine/internal'
-import { addressOf, readAddress } from '../address.js'
+import { messageOf } from '@balsa/raft/internal'
+import { type Address, addressOf, addressOfNewKey, readAddress } from '../address.js'
 import { parseKey, showKey } from '../bytes.js'
-import { formatCount, plural, sentence } from '../format.js'
-import { type Change, type Counted, countKeys, deletePrefix, type Page, parentOf, readPage, type Row } from '../keys.js'
+import { plural } from '../format.js'
+import { type Change, countKeys, deletePrefix, type Listing, listKeys, parentOf, type Row } from '../keys.js'
 import { readPreviews } from '../previews.js'
+import { keysBelow } from '../rights.js'
 import type { Context, Screen } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, h, setAttribute, setText } from './dom.js'
-import { EntryPanel } from './entry-panel.js'
+import { EntryPanel, NO_SELECTION, type Selection } from './entry-panel.js'
 import { KeyPreview } from './key-preview.js'
+import { Loader } from './loader.js'
+import { goTo, replaceWith } from './navigation.js'
+import { Pager } from './pager.js'
 
-/** The start of the first page. */
-const FIRST = null
-/** The history state that is pushed when an opened key covers the list on a narrow screen. */
-const ONE_KEY = 'key'
+const addressFor = (prefix: Uint8Array, { key, isNew }: Selection): string =>
+  isNew ? addressOfNewKey(showKey(prefix)) : addressOf('keys', showKey(prefix), key)
 
+/** The URL decides which folder and key are shown. A click only changes the URL. */
 class KeysScreen {
   readonly element: HTMLElement
   readonly #context: Context
@@ -31,33 +35,29 @@ class KeysScreen {
   readonly #list = h('ul', { class: 'keys', 'aria-label': 'Keys' })
   readonly #same = h('div')
   readonly #panel: EntryPanel
-  readonly #earlier = button('Previous page', () => this.#turn(-1))
-  readonly #later = button('Next page', () => this.#turn(1))
+  readonly #loader: Loader<Listing>
+  readonly #pager = new Pager<Uint8Array>('Pages of keys', async () => {
+    await this.#load()
+    this.#list.scrollTop = 0
+  })
   readonly #deleteAll = button('Delete all of these …', () => this.#confirmDelete(), { class: 'danger' })
-  readonly #up = button('Up', () => this.open(parentOf(this.#prefix)), { title: 'One folder up' })
+  readonly #up = button('Up', () => this.#open(parentOf(this.#prefix)), { title: 'One folder up' })
   readonly #columns: HTMLElement
   #prefix: Uint8Array = new Uint8Array(0)
-  /** The start key of each page up to the current one. */
-  #starts: (Uint8Array | null)[] = [FIRST]
-  #next: Uint8Array | null = null
   /** The previews of the rows that are keys, in order. */
   #previews: KeyPreview[] = []
-  #opened: Uint8Array | null = null
-  /** Counts loads, so that the result of an outdated one is dropped. */
-  #round = 0
+  /** The buttons of the rows that are keys, by the key as the URL has it. */
+  readonly #buttons = new Map<string, HTMLElement>()
+  /** Whether the user is being asked to discard unsaved changes. */
+  #isAsking = false
+  #hadFocus = false
 
   constructor(context: Context) {
     this.#context = context
     this.#panel = new EntryPanel(context, {
       onChanged: () => void this.#load(),
-      onShown: (key) => this.#setAddress(key),
-      onClosed: () => {
-        if (history.state === ONE_KEY) history.back()
-        else {
-          this.#showSelected(false)
-          this.#setAddress(null)
-        }
-      },
+      onNamed: () => this.#correctAddress(),
+      onBack: () => goTo(addressFor(this.#prefix, NO_SELECTION)),
     })
     const form = h(
       'form',
@@ -79,118 +79,136 @@ class KeysScreen {
       create,
       this.#deleteAll,
     )
-    const pages = h('div', { class: 'row' }, this.#earlier, this.#later)
-    const left = h('div', { class: 'left' }, form, options, this.#summary, this.#list, pages, this.#same)
+    const left = h('div', { class: 'left' }, form, options, this.#summary, this.#list, this.#pager.element, this.#same)
     this.#columns = h('div', { class: 'columns' }, left, this.#panel.element)
-    this.element = h('div', {}, h('h1', {}, 'Keys'), this.#columns)
+    this.element = h('div', {}, h('h1', {}, 'Keys'), this.#panel.lateFailures, this.#columns)
+    // Listing and counting a large folder is costly, so the list is not polled.
+    this.#loader = new Loader(context, {
+      screen: this.element,
+      isPolled: false,
+      read: () => listKeys(context.gateway, { prefix: this.#prefix, from: this.#pager.start, folders: this.#folders.checked }),
+      show: (listing) => this.#show(listing),
+      fail: (error) => this.#showFailure(error),
+    })
     context.mayChange.watch((may) => {
       create.hidden = !may
       this.#deleteAll.hidden = !may
     })
-    context.login.watch(() => this.#go(this.#prefix))
     context.sampledAtMs.watch(() => {
       for (const preview of this.#previews) preview.countDown()
     })
-    addEventListener('popstate', () => {
-      // Leave the view unchanged when the user returns from another screen.
-      if (!this.element.hidden && readAddress(location.hash).screen === 'keys') this.#showSelected(history.state === ONE_KEY)
-    })
+    this.#enter(this.#prefix)
+  }
+
+  show(address: Address, wasHidden: boolean): void {
+    const prefix = parseKey(address.place)
+    const isOtherFolder = !bytesEqual(prefix, this.#prefix)
+    if (isOtherFolder) this.#enter(prefix)
+    if (isOtherFolder || wasHidden) void this.#load()
+    if (wasHidden) this.#panel.refresh()
+    if (!this.#panel.shows(address)) void this.#select()
   }
 
   #openTyped(): void {
-    this.open(parseKey(this.#prefixField.value))
+    this.#open(parseKey(this.#prefixField.value))
   }
 
-  open(prefix: Uint8Array): void {
-    if (bytesEqual(prefix, this.#prefix)) this.#go(prefix)
-    else location.hash = addressOf('keys', showKey(prefix))
-  }
-
-  /** Shows the prefix and key from the URL. */
-  show(place: string, key: string): void {
-    const prefix = parseKey(place)
-    if (!bytesEqual(prefix, this.#prefix)) {
-      // Show the list again, because an opened key may cover it on a narrow screen.
-      setAttribute(this.#columns, 'class', 'columns')
-      this.#go(prefix)
-    }
-    if (key !== '') void this.#openLinked(parseKey(key))
-  }
-
-  async #openLinked(key: Uint8Array): Promise<void> {
-    if (this.#opened !== null && bytesEqual(key, this.#opened)) return
-    if (!(await this.#panel.mayLeave())) return this.#setAddress(this.#opened)
-    this.#showSelected(true)
-    this.#panel.open(key)
-    await this.#load()
-  }
-
-  #setAddress(key: Uint8Array | null): void {
-    this.#opened = key
-    if (this.element.hidden) return
-    history.replaceState(history.state, '', addressOf('keys', showKey(this.#prefix), key === null ? '' : showKey(key)))
-    // Fire hashchange by hand, because replaceState does not, and the navigation link is updated on that event.
-    dispatchEvent(new HashChangeEvent('hashchange'))
-  }
-
-  #go(prefix: Uint8Array): void {
-    this.#prefix = prefix
-    this.#prefixField.value = showKey(prefix)
-    this.#starts = [FIRST]
-    this.#same.replaceChildren(commandLine(this.#context.commands.list(prefix)))
+  /** Opens a folder. The selected key stays open, with its unsaved changes. */
+  #open(prefix: Uint8Array): void {
+    if (!bytesEqual(prefix, this.#prefix)) return goTo(addressFor(prefix, this.#panel.selection))
+    this.#enter(prefix)
+    this.#panel.refresh()
     void this.#load()
   }
 
-  async #turn(by: 1 | -1): Promise<void> {
-    if (by === -1) this.#starts.pop()
-    else if (this.#next !== null) this.#starts.push(this.#next)
-    await this.#load()
-    this.#list.scrollTop = 0
+  #enter(prefix: Uint8Array): void {
+    this.#prefix = prefix
+    this.#prefixField.value = showKey(prefix)
+    this.#up.disabled = prefix.length === 0
+    this.#pager.reset()
+    this.#showRows([])
+    this.#same.replaceChildren(commandLine(this.#context.commands.list(prefix)))
   }
 
-  async #load(): Promise<void> {
-    const round = ++this.#round
-    const { gateway } = this.#context
+  /** Opens what the URL selects. If the user keeps unsaved changes instead, the URL returns to their key. */
+  async #select(): Promise<void> {
+    if (this.#isAsking) return
+    this.#isAsking = true
+    const mayLeave = await this.#panel.mayLeave()
+    this.#isAsking = false
+    if (!mayLeave) return this.#correctAddress()
+    // Read the URL only now, because Back works while the dialog is open.
+    if (!this.element.hidden) this.#showSelection(readAddress(location.hash))
+  }
+
+  #showSelection(selection: Selection): void {
+    const previous = this.#buttons.get(this.#panel.selection.key)
+    const wasCovered = !this.#summary.checkVisibility()
+    this.#panel.open(selection, this.#prefix)
+    setAttribute(this.#columns, 'class', this.#panel.shows(NO_SELECTION) ? 'columns' : 'columns selected')
+    this.#markSelected()
+    // On a narrow screen the panel covers the list, so the focus must follow.
+    if (selection.isNew || !this.#summary.checkVisibility()) this.#panel.focus()
+    else if (wasCovered) previous?.focus()
+  }
+
+  #markSelected(): void {
+    const { key: selected } = this.#panel.selection
+    for (const [key, row] of this.#buttons) setAttribute(row, 'aria-current', key === selected && 'true')
+  }
+
+  /** Makes the URL name the panel's key. */
+  #correctAddress(): void {
+    if (!this.element.hidden) replaceWith(addressFor(this.#prefix, this.#panel.selection))
+  }
+
+  #load(): Promise<void> {
     setText(this.#summary, 'Reading …')
     setAttribute(this.#summary, 'data-level', 'none')
-    try {
-      const page = readPage(gateway, this.#prefix, this.#starts.at(-1) ?? FIRST, this.#folders.checked)
-      const [read, counted] = await Promise.all([page, countKeys(gateway, this.#prefix)])
-      if (round !== this.#round) return
-      this.#show(read, counted)
-      void this.#showPreviews(read.rows)
-    } catch (error) {
-      if (round !== this.#round) return
-      this.#list.replaceChildren()
-      this.#earlier.disabled = true
-      this.#later.disabled = true
-      setText(this.#summary, `The keys cannot be read: ${this.#context.explain(error)}`)
-      setAttribute(this.#summary, 'data-level', 'bad')
-    }
+    return this.#loader.load()
   }
 
-  #show({ rows, next }: Page, { count }: Counted): void {
-    this.#next = next
-    this.#earlier.disabled = this.#starts.length === 1
-    this.#later.disabled = next === null
-    this.#deleteAll.disabled = count === 0
-    this.#up.disabled = this.#prefix.length === 0
+  #show({ rows, next, count, isPartial }: Listing): void {
+    this.#pager.show(next)
+    this.#deleteAll.disabled = count === 0 || isPartial
     const where = this.#prefix.length === 0 ? 'in the store' : `below ${showKey(this.#prefix)}`
-    const page = this.#starts.length === 1 && next === null ? '' : ` Page ${formatCount(this.#starts.length)}.`
-    setText(this.#summary, count === 0 ? `No keys ${where}.` : `${plural(count, 'key')} ${where}.${page}`)
-    const wasInside = this.#list.contains(document.activeElement)
+    const which = isPartial ? `${where} that ${this.#context.gateway.user} may read` : where
+    setText(this.#summary, `${count === 0 ? 'No keys' : plural(count, 'key')} ${which}.${this.#pager.text}`)
+    setAttribute(this.#summary, 'data-level', 'none')
+    this.#showRows(rows)
+    void this.#showPreviews(rows)
+  }
+
+  #showFailure(error: unknown): void {
+    this.#showRows([])
+    this.#pager.show(null)
+    this.#deleteAll.disabled = true
+    const attempt = this.#prefix.length === 0 ? 'read any key' : `read ${keysBelow(this.#prefix)}`
+    setText(this.#summary, `The keys cannot be read. ${this.#context.explain(error, attempt)}`)
+    setAttribute(this.#summary, 'data-level', 'bad')
+  }
+
+  #showRows(rows: readonly Row[]): void {
+    this.#hadFocus ||= this.#list.contains(document.activeElement)
     this.#previews = []
+    this.#buttons.clear()
     this.#list.replaceChildren(...rows.map((row) => this.#item(row)))
-    if (wasInside) this.#list.querySelector('button')?.focus()
+    this.#markSelected()
+    if (rows.length === 0) return
+    // Return the focus that the replaced rows had, unless the user has moved it since.
+    if (this.#hadFocus && document.activeElement === document.body)
+      (this.#buttons.get(this.#panel.selection.key) ?? this.#list.querySelector('button'))?.focus()
+    this.#hadFocus = false
   }
 
   /** The list works without previews, so a failure is only noted in their place. */
   async #showPreviews(rows: readonly Row[]): Promise<void> {
     const shown = this.#previews
     const keys = rows.filter(({ type }) => type === 'key').map(({ key }) => key)
-    const previews = await readPreviews(this.#context.gateway, keys).catch(() => [])
-    for (const [at, preview] of shown.entries())
-      preview.show(previews[at] ?? { text: 'no preview', isRemark: true, size: '', leftMs: null })
+    const previews = await readPreviews(this.#context.gateway, keys).catch((error: unknown) =>
+      keys.map(() => ({ text: `No preview. ${messageOf(error)}`, isRemark: true, size: '', leftMs: null })),
+    )
+    for (const [at, preview] of previews.entries()) shown[at]?.show(preview)
   }
 
   #item(row: Row): HTMLElement {
@@ -202,34 +220,17 @@ class KeysScreen {
 
   #rowButton({ type, key }: Row): HTMLElement {
     const name = showKey(key.subarray(this.#prefix.length)) || '(the prefix itself)'
-    if (type === 'folder') return button(name, () => this.open(key), { class: 'folder' })
-    const made = button(name, async () => {
-      if (!(await this.#panel.mayLeave())) return
-      this.#list.querySelector('[aria-current]')?.removeAttribute('aria-current')
-      made.setAttribute('aria-current', 'true')
-      this.#select(() => this.#panel.open(key))
-      // Move the focus to the panel if it now covers the list, as on a narrow screen.
-      if (!this.#list.checkVisibility()) this.#panel.focus()
-    })
-    if (this.#opened !== null && bytesEqual(key, this.#opened)) made.setAttribute('aria-current', 'true')
+    if (type === 'folder') return button(name, () => this.#open(key), { class: 'folder' })
+    const selection = { key: showKey(key), isNew: false }
+    const made = button(name, () => (this.#panel.shows(selection) ? this.#panel.refresh() : goTo(addressFor(this.#prefix, selection))))
+    this.#buttons.set(selection.key, made)
     return made
   }
 
   async #create(): Promise<void> {
-    if (await this.#panel.mayLeave()) this.#select(() => this.#panel.create(this.#prefix))
-  }
-
-  #select(open: () => void): void {
-    this.#showSelected(true)
-    // If the key covers the list, as on a narrow screen, add a history entry so that Back returns to the list.
-    if (!this.#list.checkVisibility()) history.pushState(ONE_KEY, '')
-    open()
-  }
-
-  #showSelected(isSelected: boolean): void {
-    const wasHidden = !this.#list.checkVisibility()
-    setAttribute(this.#columns, 'class', isSelected ? 'columns selected' : 'columns')
-    if (!isSelected && wasHidden) this.#list.querySelector<HTMLElement>('[aria-current]')?.focus()
+    const selection = { key: '', isNew: true }
+    if (!this.#panel.shows(selection)) goTo(addressFor(this.#prefix, selection))
+    else if (await this.#panel.mayLeave()) this.#showSelection(selection)
   }
 
   /** Moves the focus with the arrow keys. */
@@ -259,12 +260,13 @@ class KeysScreen {
       })
       if (!agreed) return
       // A failed request may still have deleted the keys, so reload the list either way.
-      const change = await deletePrefix(gateway, prefix, counted).catch((error: unknown) => sentence(explain(error)))
-      this.#starts = [FIRST]
+      const change = await deletePrefix(gateway, prefix, counted).catch((error: unknown) => explain(error, `delete ${keysBelow(prefix)}`))
+      this.#pager.reset()
+      this.#panel.refresh()
       await this.#load()
       setText(this.#summary, `${typeof change === 'string' ? change : outcomeOf(change)} ${this.#summary.textContent}`)
     } catch (error) {
-      setText(this.#summary, explain(error))
+      setText(this.#summary, explain(error, `read ${keysBelow(prefix)}`))
     }
   }
 }

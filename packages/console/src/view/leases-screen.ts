@@ -1,19 +1,21 @@
 /** The leases screen: each lease with its remaining time and keys. */
 import { showKey } from '../bytes.js'
 import { formatDuration, plural } from '../format.js'
-import { Refused } from '../gateway.js'
 import { type Lease, type LeasePage, readLeases, revokeLease } from '../leases.js'
 import type { Context, Screen } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, h, setChildren, setText, table, tableRow } from './dom.js'
+import { Loader } from './loader.js'
+import { Pager } from './pager.js'
 
 const COLUMNS = ['Lease', 'Left', 'Keys', ''] as const
-/** The most leases shown, because each lease takes its own request. */
-const MAX_LEASES = 50
-const MAX_KEYS = 10
+/** Each lease of a page takes its own request. */
+const PAGE_LEASES = 50
+const FIRST_KEYS = 10
+const MORE_KEYS = 100
 
 export function leasesScreen(context: Context): Screen {
-  const { gateway, commands, sampledAtMs, mayChange, explain, login } = context
+  const { gateway, commands, mayChange, explain } = context
   const status = h('p', { class: 'note', role: 'status' }, 'Loading …')
   const { element: list, body } = table('Leases', COLUMNS, ' leases')
   list.hidden = true
@@ -22,12 +24,11 @@ export function leasesScreen(context: Context): Screen {
     { class: 'note' },
     'Keys attached to a lease are deleted when it expires. Locks, leader election and presence use leases.',
   )
-  const element = h('div', {}, h('h1', {}, 'Leases'), about, status, list, commandLine(commands.leases()))
+  const load = (): Promise<void> => loader.load()
+  const pager = new Pager<string>('Pages of leases', load)
+  const element = h('div', {}, h('h1', {}, 'Leases'), about, status, list, pager.element, commandLine(commands.leases()))
   const rows = new Map<string, LeaseRow>()
-  let isLoading = false
-  /** Set when a load needs a login. It stops automatic refreshes, which would keep reopening the login dialog. */
-  let isRefused = false
-  const show = ({ leases, total }: LeasePage): void => {
+  const showRows = (leases: readonly Lease[], next: string | null): void => {
     for (const id of rows.keys()) if (!leases.some((lease) => lease.id === id)) rows.delete(id)
     const shown = leases.map((lease) => {
       const row = rows.get(lease.id) ?? new LeaseRow(context, lease.id, load)
@@ -38,30 +39,20 @@ export function leasesScreen(context: Context): Screen {
     })
     setChildren(body, shown)
     list.hidden = leases.length === 0
-    setText(
-      status,
-      total === 0 ? 'No leases.' : `${plural(total, 'lease')}.${total > MAX_LEASES ? ` The first ${MAX_LEASES} are shown.` : ''}`,
-    )
+    pager.show(next)
   }
-  const load = async (): Promise<void> => {
-    if (isLoading) return
-    isLoading = true
-    isRefused = false
-    try {
-      show(await readLeases(gateway, MAX_LEASES))
-    } catch (error) {
-      isRefused = error instanceof Refused && error.wantsLogin
-      setText(status, `The leases cannot be read: ${explain(error)}`)
-    } finally {
-      isLoading = false
-    }
-  }
-  const isShown = (): boolean => element.isConnected && !element.hidden
-  sampledAtMs.watch(() => {
-    if (isShown() && !isRefused) void load()
-  })
-  login.watch(() => {
-    if (isShown()) void load()
+  const loader: Loader<LeasePage> = new Loader(context, {
+    screen: element,
+    isPolled: true,
+    read: () => readLeases(gateway, PAGE_LEASES, pager.start ?? ''),
+    show({ leases, total, next }) {
+      showRows(leases, next)
+      setText(status, `${total === 0 ? 'No leases' : plural(total, 'lease')}.${pager.text}`)
+    },
+    fail(error) {
+      showRows([], null)
+      setText(status, `The leases cannot be listed. ${explain(error, 'read the keys of every lease')}`)
+    },
   })
   // Use one listener for all rows, because a listener per row would never be removed.
   mayChange.watch((may) => {
@@ -74,7 +65,12 @@ class LeaseRow {
   readonly element: HTMLElement
   readonly #left = h('span')
   readonly #keys = h('ul', { class: 'held' })
+  readonly #more = button('', () => {
+    this.#shownKeys += MORE_KEYS
+    if (this.#lease !== null) this.show(this.#lease)
+  })
   readonly #revoke: HTMLButtonElement
+  #shownKeys = FIRST_KEYS
   #lease: Lease | null = null
 
   constructor({ gateway, commands, explain }: Context, id: string, load: () => Promise<void>) {
@@ -89,9 +85,11 @@ class LeaseRow {
         more: commandLine(commands.revokeLease(id)),
       })
       if (!agreed) return
-      await revokeLease(gateway, id).then(load, (error: unknown) => setText(trouble, explain(error)))
+      setText(trouble, '')
+      await revokeLease(gateway, id).catch((error: unknown) => setText(trouble, explain(error, 'delete all keys of this lease')))
+      await load()
     })
-    const cells = [h('code', {}, id), this.#left, this.#keys, h('span', {}, this.#revoke, trouble)]
+    const cells = [h('code', {}, id), this.#left, h('div', {}, this.#keys, this.#more), h('span', {}, this.#revoke, trouble)]
     this.element = tableRow(COLUMNS, cells)
   }
 
@@ -103,8 +101,10 @@ class LeaseRow {
     this.#lease = lease
     const { leftSeconds, grantedSeconds, keys } = lease
     setText(this.#left, `${formatDuration(leftSeconds)} of ${formatDuration(grantedSeconds)}`)
-    const names = keys === null ? ['Permission denied.'] : keys.slice(0, MAX_KEYS).map(showKey)
-    if (keys !== null && keys.length > MAX_KEYS) names.push(`and ${plural(keys.length - MAX_KEYS, 'other')}`)
+    const names = keys === null ? ['You have no permission to read all of them.'] : keys.slice(0, this.#shownKeys).map(showKey)
+    const others = (keys?.length ?? 0) - this.#shownKeys
+    this.#more.hidden = others <= 0
+    setText(this.#more, `Show more (${plural(others, 'other')})`)
     if (names.length === 0) names.push('none')
     if (names.join('\n') !== [...this.#keys.children].map(({ textContent }) => textContent).join('\n'))
       this.#keys.replaceChildren(...names.map((name) => h('li', {}, name)))

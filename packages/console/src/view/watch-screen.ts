@@ -1,7 +1,9 @@
 /** The watch screen: the events under a prefix, newest first. */
+import { bytesEqual } from '@balsa/machine/internal'
 import { parseKey, showKey } from '../bytes.js'
-import { formatCount, plural, sentence } from '../format.js'
-import { Refused } from '../gateway.js'
+import { formatCount, listed, plural } from '../format.js'
+import { isDenied, needsLogin } from '../refusal.js'
+import { boundsOfPrefix, describeRange, keysBelow, readableRanges } from '../rights.js'
 import { follow, gapLine, type Line, lineOf, WatchPosition, Tail } from '../watch.js'
 import { timeOf } from './chart.js'
 import type { Context, Screen } from './context.js'
@@ -36,74 +38,93 @@ function eventList() {
     setText(pause, tail.isHeld ? 'Resume' : 'Pause')
     draw()
   })
-  const clear = button('Clear', () => {
+  const clear = (): void => {
     tail.clear()
     draw()
-  })
-  return { add, buttons: [pause, clear], elements: [count, table] }
+  }
+  return { add, clear, buttons: [pause, button('Clear', clear)], elements: [count, table] }
 }
 
-export function watchScreen({ gateway, commands, explain, login }: Context): Screen {
-  const events = eventList()
-  const field = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', placeholder: 'every key' })
-  const start = h('button', { type: 'submit', class: 'main' }, 'Watch')
-  const status = h('p', { class: 'note', role: 'status' }, 'Nothing is watched yet.')
-  const same = h('div', {}, commandLine(commands.watch(new Uint8Array(0))))
-  /** Cancels the current watch; null if there is none. A watch is also cancelled while the page is hidden, and resumes afterwards. */
-  let abort: AbortController | null = null
-  let watched: WatchPosition | null = null
-  /** The position at which a refused watch resumes after a login. */
-  let refused: WatchPosition | null = null
-  const stop = (): void => {
-    abort?.abort()
-    abort = null
-    setText(start, 'Watch')
+class WatchScreen implements Screen {
+  readonly element: HTMLElement
+  readonly #context: Context
+  readonly #events = eventList()
+  readonly #status = h('p', { class: 'note', role: 'status' }, 'Nothing is watched yet.')
+  readonly #stop = button('Stop', () => this.#end('Stopped.'), { disabled: true })
+  readonly #same = h('div')
+  /** The watch to which the listed events belong. */
+  #place: WatchPosition | null = null
+  /** Cancels the current request. */
+  #abort = new AbortController()
+  /** Whether the watch is meant to run. It has no request while the tab is hidden or a login is missing. */
+  #isOn = false
+
+  constructor(context: Context) {
+    this.#context = context
+    const field = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', placeholder: 'every key' })
+    const onsubmit = (event: Event): void => {
+      event.preventDefault()
+      this.#begin(parseKey(field.value))
+    }
+    const buttons = [h('button', { type: 'submit', class: 'main' }, 'Watch'), this.#stop, ...this.#events.buttons]
+    const form = h('form', { class: 'row', onsubmit }, h('label', { class: 'wide' }, 'Prefix', field), ...buttons)
+    this.#same.append(commandLine(context.commands.watch(new Uint8Array(0))))
+    this.element = h('div', {}, h('h1', {}, 'Watch'), form, this.#same, this.#status, ...this.#events.elements)
+    let { user } = context.gateway
+    context.login.watch(() => {
+      // The events belong to the user who has read them.
+      if (user !== null && user !== context.gateway.user) this.#events.clear()
+      user = context.gateway.user
+      this.#resume()
+    })
+    // Pause the watch in a hidden tab, because a browser allows only six connections per host across all tabs.
+    document.addEventListener('visibilitychange', () => (document.hidden ? this.#abort.abort() : this.#resume()))
   }
-  const begin = (place = new WatchPosition(parseKey(field.value))): void => {
-    const { prefix } = place
-    const mine = new AbortController()
-    abort = mine
-    watched = place
-    refused = null
-    setText(start, 'Stop')
-    setText(status, 'Connecting …')
-    same.replaceChildren(commandLine(commands.watch(prefix)))
-    const watching = `Watching ${prefix.length === 0 ? 'every key' : showKey(prefix)}.`
-    follow(gateway, place, mine.signal, {
-      onEvents: (happened) => events.add(happened.map((event) => lineOf(event, Date.now()))),
-      onGap: (first, last) => events.add([gapLine(first, last, Date.now())], 0),
-      onError: (reason) => setText(status, reason === null ? watching : `${sentence(reason)} Trying again …`),
-    }).then(
-      () => {
-        if (abort === null) setText(status, 'Stopped.')
-      },
-      (error: unknown) => {
-        if (abort !== mine) return
-        stop()
-        // Remember the position, so that the watch resumes after the next login. Skip this for "permission denied": the resumed watch would
-        // be denied again and reopen the login dialog.
-        if (error instanceof Refused && error.wantsLogin && error.message !== 'permission denied') refused = place
-        setText(status, explain(error))
-      },
-    )
+
+  #begin(prefix: Uint8Array): void {
+    const isSame = this.#place !== null && bytesEqual(prefix, this.#place.prefix)
+    if (!isSame) this.#events.clear()
+    if (!isSame || !this.#isOn) this.#place = new WatchPosition(prefix)
+    this.#isOn = true
+    this.#stop.disabled = false
+    this.#same.replaceChildren(commandLine(this.#context.commands.watch(prefix)))
+    this.#resume()
   }
-  const form = h('form', { class: 'row' }, h('label', { class: 'wide' }, 'Prefix', field), start, ...events.buttons)
-  form.addEventListener('submit', (event) => {
-    event.preventDefault()
-    if (abort === null) begin()
-    else stop()
-  })
-  login.watch(() => {
-    stop()
-    if (refused !== null && gateway.isLoggedIn) begin(refused)
-  })
-  // Pause the watch in a hidden tab, because a browser allows only six connections per host across all tabs.
-  document.addEventListener('visibilitychange', () => {
-    if (document.hidden) abort?.abort()
-    else if (abort?.signal.aborted === true && watched !== null) begin(watched)
-  })
-  return { element: h('div', {}, h('h1', {}, 'Watch'), form, same, status, ...events.elements) }
+
+  #end(status: string): void {
+    this.#abort.abort()
+    this.#isOn = false
+    this.#stop.disabled = true
+    setText(this.#status, status)
+  }
+
+  /** Replaces the current request with one that continues after the last event. */
+  #resume(): void {
+    const place = this.#place
+    if (place === null || !this.#isOn) return
+    this.#abort.abort()
+    this.#abort = new AbortController()
+    const { signal } = this.#abort
+    setText(this.#status, 'Connecting …')
+    const watching = `Watching ${place.prefix.length === 0 ? 'every key' : showKey(place.prefix)}.`
+    follow(this.#context.gateway, place, signal, {
+      onEvents: (happened) => this.#events.add(happened.map((event) => lineOf(event, Date.now()))),
+      onGap: (first, last) => this.#events.add([gapLine(first, last, Date.now())], 0),
+      onError: (reason) => setText(this.#status, reason === null ? watching : `${reason} Trying again …`),
+    }).catch((error: unknown) => this.#showRefusal(error, place, signal))
+  }
+
+  async #showRefusal(error: unknown, { prefix }: WatchPosition, signal: AbortSignal): Promise<void> {
+    const { gateway, explain } = this.#context
+    const text = explain(error, `read ${keysBelow(prefix)}`)
+    if (needsLogin(error)) return setText(this.#status, text)
+    const readable = isDenied(error) ? await readableRanges(gateway, boundsOfPrefix(prefix)).catch(() => []) : []
+    if (signal.aborted) return
+    this.#end(readable.length === 0 ? text : `${text} ${gateway.user} may read ${listed(readable.map(describeRange))}.`)
+  }
 }
+
+export const watchScreen = (context: Context): Screen => new WatchScreen(context)
 
 const itemOf = ({ atMs, type, revision, key, value }: Line): HTMLElement =>
   h(

@@ -131,16 +131,19 @@ export class QueueManager {
     return infoOf(id, record, held !== undefined && (await this.firstJob(held)) === id ? held.token : {})
   }
 
-  /** Yields the jobs that are in `state`. Without `isWhole`, it yields only the first job of each line. */
-  async *list(state: JobInfo<unknown>['state'], isWhole = false): AsyncGenerator<JobInfo<unknown>> {
+  /** Yields the jobs that are in `state`. Without `isWhole`, it yields only the first job of each line. It omits the first `skip` jobs. */
+  async *list(state: JobInfo<unknown>['state'], isWhole = false, skip = 0): AsyncGenerator<JobInfo<unknown>> {
     if (!['waiting', 'running', 'dead'].includes(state)) throw invalid(`list: the state must be waiting, running or dead, not ${state}`)
     const read = async ([id, token]: readonly [string, Token]): Promise<JobInfo<unknown>[]> => {
       const entry = await this.readOne(this.layout.read(`${state === 'dead' ? 'dead' : 'job'}/${id}`))
       return entry === undefined ? [] : [state === 'dead' ? deadInfo(id, recordOf(entry)) : infoOf(id, recordOf(entry), token)]
     }
     const page: (readonly [string, Token])[] = []
-    for await (const job of this.#idsIn(state, isWhole && state === 'waiting'))
+    let position = 0
+    for await (const job of this.#idsIn(state, isWhole && state === 'waiting')) {
+      if (position++ < skip) continue
       if (page.push(job) >= READS_AT_ONCE) yield* (await Promise.all(page.splice(0).map(read))).flat()
+    }
     yield* (await Promise.all(page.map(read))).flat()
   }
 
@@ -362,10 +365,12 @@ export async function summarize(
   namespace: KeyPrefix | null,
   wallMs: () => number,
   limit = Infinity,
+  firstName: string | null = null,
 ): Promise<QueueSummary[]> {
   const keyOf = (path: string): BytesLike => namespace?.join(path) ?? path
   const summaries: QueueSummary[] = []
-  for (let from: string | null = ROOT; from !== null && summaries.length < limit; ) {
+  const start = firstName === null ? ROOT : `${ROOT}${firstName}/`
+  for (let from: string | null = start; from !== null && summaries.length < limit; ) {
     const first: Operation = { type: 'range', key: { from: keyOf(from), to: keyOf(endOf(ROOT)) }, limit: 1, keysOnly: true }
     const [entry] = entriesIn((await transact({ success: [first] })).results[0])
     const { name, next } = queueAt(entry && (namespace?.strip(entry.key) ?? entry.key))
