@@ -5,12 +5,13 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { after, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
-import { chromiumPath, idle, launch, press } from '../../scripts/playground/browser.mjs'
+import { idle, press } from '../../scripts/playground/browser.mjs'
 import { rangeOf } from '../../scripts/playground/references.mjs'
 import { root, run } from '../../scripts/processes.mjs'
+import { click, playgroundTests, playToEnd, stateOf } from '../support/playground.mjs'
 
 const COMMAND = [join(root, 'packages/balsa/bin/balsactl.js'), 'playground']
 const playground = (...flags) => run([process.execPath, ...COMMAND, ...flags])
@@ -18,60 +19,18 @@ const folder = mkdtempSync(join(tmpdir(), 'balsa-playground-'))
 const server = spawn(process.execPath, [...COMMAND, '--port=0', '-o', 'json'], { stdio: ['ignore', 'pipe', 'inherit'] })
 const exited = once(server, 'exit')
 const { url } = JSON.parse(String(await once(server.stdout, 'data')))
-let browser
-
-before(async () => {
-  if (chromiumPath !== undefined) browser = await launch()
-})
+const browserTest = await playgroundTests(url)
 
 after(async () => {
   server.kill('SIGINT')
-  await browser?.close()
   rmSync(folder, { recursive: true })
   assert.deepEqual(await exited, [0, null])
 })
-
-/** Defines a browser test. `body` gets a function that opens a URL in a new tab. Any page error or resource request fails the test. */
-function browserTest(name, body) {
-  void test(name, { skip: chromiumPath === undefined && 'needs chromium' }, async (t) => {
-    const context = await browser.newContext({ viewport: { width: 1280, height: 800 } })
-    t.after(() => context.close())
-    context.setDefaultTimeout(120_000)
-    const pageErrors = []
-    context.on('weberror', (error) => pageErrors.push(error.error().stack))
-    context.on('console', (message) => message.type() === 'error' && pageErrors.push(message.text()))
-    context.on(
-      'request',
-      (request) => request.isNavigationRequest() || /^(blob|data):/.test(request.url()) || pageErrors.push(request.url()),
-    )
-    await body(async (address = '') => {
-      const page = await context.newPage()
-      await page.goto(new URL(address, url).href)
-      await idle(page)
-      return page
-    })
-    assert.deepEqual(pageErrors, [])
-  })
-}
-
-async function click(page, name, within = 'body') {
-  await page.locator(within).getByRole('button', { name, exact: true }).first().click()
-  await idle(page)
-}
-
-/** Plays the remaining parts of the scenario. Playback pauses by itself after each. */
-async function playToEnd(page) {
-  await page.getByLabel('Speed').selectOption('Real time')
-  while (/^(Start|Continue)$/.test(await page.innerText('.next'))) await click(page, /^(Start|Continue)$/)
-  assert.match(await page.innerText('.next'), /^Next: /)
-}
 
 async function closeDialog(page) {
   await page.keyboard.press('Escape')
   await page.locator('dialog').waitFor({ state: 'detached' })
 }
-
-const stateOf = (page) => page.locator('.story, .diagram, .logs, .list, .checker ul, .clock').allTextContents()
 
 test('the command serves one page of at most 500 KB gzipped, and nothing else', async () => {
   const response = await fetch(url)

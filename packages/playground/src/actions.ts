@@ -20,6 +20,8 @@ export type Action =
   /** Each group, such as `12A`, lists members and clients that reach only each other. An empty list heals the network. */
   | { readonly type: 'partition'; readonly groups: readonly string[] }
   | { readonly type: 'drop'; readonly message: number }
+  /** Gives up a pending call. Calls are numbered from 1. */
+  | { readonly type: 'abort'; readonly call: number }
   | { readonly type: 'add' }
 
 export interface TimedAction {

@@ -10,6 +10,7 @@ export interface SharedLink {
   readonly scenario: ScenarioName
   readonly seed: number
   readonly rule: RuleName | null
+  /** A time before the end of the scenario's introduction means that end, before any action taken there. */
   readonly atMs: number
   readonly actions: readonly TimedAction[]
   /** The hash of the simulation trace at `atMs`. A mismatch shows that the link replays differently, as it may in another version. */
@@ -19,7 +20,7 @@ export interface SharedLink {
 export const MAX_LINK_LENGTH = 50_000
 export const MAX_SEED = 999_999
 const FIELDS = ['scenario', 'seed', 'rule', 'at', 'do', 'check'] as const
-const ACTION_TYPES = [...MEMBER_ACTIONS, 'put', 'append', 'get', 'partition', 'drop', 'add'] as const
+const ACTION_TYPES = [...MEMBER_ACTIONS, 'put', 'append', 'get', 'partition', 'drop', 'abort', 'add'] as const
 
 export function startOf(scenario: ScenarioName, rule: RuleName | null = null, seed = 1): SharedLink {
   return { scenario, seed, rule, atMs: 0, actions: [], check: null }
@@ -37,6 +38,7 @@ function argumentsOf(action: Action): readonly (string | number)[] {
   if ('client' in action) return action.type === 'get' ? [action.client, action.key] : [action.client, action.key, action.value]
   if ('member' in action) return [action.member]
   if (action.type === 'partition') return action.groups
+  if (action.type === 'abort') return [action.call]
   return action.type === 'drop' ? [action.message] : []
 }
 
@@ -92,6 +94,8 @@ function parseAction(type: Action['type'], given: readonly string[]): Action {
     }
     case 'drop':
       return { type, message: integer(first, Number.MAX_SAFE_INTEGER, 'message') }
+    case 'abort':
+      return { type, call: integer(first, Number.MAX_SAFE_INTEGER, 'call') }
     case 'add':
       return { type }
     default:

@@ -25,16 +25,21 @@ export interface Response {
 /** Everything that the page shows of one moment. */
 export interface Frame {
   readonly link: SharedLink
+  readonly nowMs: number
   readonly startMs: number
   /** The latest time that this run has reached, even if it was rewound since. */
   readonly reachedMs: number
   readonly members: readonly MemberView[]
   /** The log index at which every member's `log` array starts. */
   readonly firstIndex: number
+  /** The members whose logs are corrupt, if too few others are healthy to be a majority. Otherwise empty. */
+  readonly beyondRepair: readonly number[]
   readonly groups: readonly string[]
   readonly messages: readonly MessageView[]
   readonly calls: readonly CallView[]
+  /** The latest events. */
   readonly events: readonly RunEvent[]
+  readonly hasEarlierEvents: boolean
   readonly findings: readonly Finding[]
   readonly isHistoryUndecided: boolean
   readonly guide: GuideView
@@ -44,7 +49,7 @@ export type Fields = readonly (readonly [name: string, value: string])[]
 
 export interface MemberView {
   readonly id: number
-  readonly state: Role | 'learner' | 'joining' | 'removed' | 'starting' | 'paused' | 'down'
+  readonly state: Role | 'learner' | 'joining' | 'removed' | 'starting' | 'repairing' | 'paused' | 'down'
   readonly term: number
   readonly votedFor: number | null
   /** When the election timer fires; null if none runs. */
@@ -90,6 +95,9 @@ export interface CallView {
   readonly text: string
   readonly outcome: 'pending' | 'ok' | 'refused' | 'unknown'
   readonly result: string
+  readonly retries: number
+  /** Explains the error code in `result`. */
+  readonly reason?: string
 }
 
 export interface RunEvent {

@@ -106,7 +106,8 @@ const partitionedLeader: Scenario = {
     {
       text: 'The network heals. m1 sees the higher term and steps down, and its uncommitted entry is replaced. Client A retries at the new leader and succeeds.',
       broken: {
-        'no-majority': 'The network heals, and m1 sees the higher term. No member of the majority has the entry that m1 committed.',
+        'no-majority':
+          'The network heals, and m1 sees the higher term. No member of the majority has the entry that m1 committed. Client A notices that the cluster has lost a write that it saw, and fails with CLUSTER_MISMATCH.',
       },
       script: [partition(), answered('A'), (cluster) => cluster.leader?.term === cluster.core(1)?.term, wait(100)],
     },

@@ -3,7 +3,7 @@
  *
  * All delays are constants. The simulator's random delays use `Math.log`, whose last bit differs between JavaScript engines.
  */
-import type { RaftCore } from '@balsa/raft/internal'
+import { eventOf, type RaftCore, StorageEvent } from '@balsa/raft/internal'
 import { KvMembers, type Settle, SimStreams, type WorldOptions } from '@balsa/sim/internal'
 import type { RunEvent } from '../protocol.js'
 import { CheckedWorld, CommittedLog } from './checker.js'
@@ -31,7 +31,7 @@ const WORLD = {
 export class Cluster {
   readonly events: RunEvent[] = []
   readonly say: Say = (level, text) => void this.events.push({ atMs: Math.ceil(this.world.nowMs), level, text })
-  readonly narrator: Narrator = new Narrator(this.say)
+  readonly narrator: Narrator = new Narrator(this.say, (id) => this.clients.readsAt(id))
   readonly committed: CommittedLog = new CommittedLog(this.narrator, (check, text) => this.world.report(check, text))
   readonly world: CheckedWorld
   readonly traffic: Traffic
@@ -44,7 +44,10 @@ export class Cluster {
       settle,
       core: { ...CORE, ...core },
       service: (life) => members.serviceOf(life),
-      log: (message, id) => this.say('detail', `m${id} logs "${message}".`),
+      // Only a finished repair is told. The rest of the log advises an operator, who has other means than this page.
+      log: (message, id, fields) => {
+        if (eventOf(fields) === StorageEvent.repair && 'method' in fields) this.say('major', `m${id} logs "${message}".`)
+      },
       observers: [this.narrator, this.committed, { name: 'traffic', transmits: ({ id }, to, bytes) => this.traffic.sent(id, to, bytes) }],
     }
     const world = new CheckedWorld(options, this.say)
@@ -53,7 +56,7 @@ export class Cluster {
     const members: KvMembers = new KvMembers({ streams, requestTimeoutMs: 5000 })
     this.world = world
     this.traffic = new Traffic(world, streams)
-    this.clients = new Clients(world, streams, this.say)
+    this.clients = new Clients(world, streams, this.committed, this.say)
     world.onLifeEnded = ({ id, repair }, error) => {
       if (error !== null) this.say('major', `m${id} ${repair.isReopening ? 'begins a repair' : 'stops'}: ${error.message}.`)
       else if (!repair.isReopening) this.say('major', `m${id} stops, because the others no longer accept it as a member.`)

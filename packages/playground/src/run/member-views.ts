@@ -11,7 +11,7 @@ import { isRemoved, possibleActions } from './perform.js'
 const SHOWN_ENTRIES = 64
 const encoder = new TextEncoder()
 
-export function memberViews(cluster: Cluster): Pick<Frame, 'members' | 'firstIndex'> {
+export function memberViews(cluster: Cluster): Pick<Frame, 'members' | 'firstIndex' | 'beyondRepair'> {
   const shown = cluster.world.members.filter((member) => member.life !== null || !isRemoved(member, cluster))
   const lastIndex = Math.max(0, ...shown.map(({ id, disk }) => (cluster.core(id) ?? disk.durableLog()).lastIndex))
   const firstIndex = Math.max(1, lastIndex - SHOWN_ENTRIES + 1)
@@ -31,13 +31,19 @@ export function memberViews(cluster: Cluster): Pick<Frame, 'members' | 'firstInd
       actions: possibleActions(member, cluster),
     }
   })
-  return { members, firstIndex }
+  return { members, firstIndex, beyondRepair: beyondRepair(cluster) }
+}
+
+function beyondRepair({ committed, world }: Cluster): number[] {
+  const { voters } = committed.configuration ?? world.founding
+  const corrupt = voters.filter((id) => world.find(id)?.repair.isRepairing === true)
+  return 2 * (voters.length - corrupt.length) > voters.length ? [] : corrupt
 }
 
 function stateOf(cluster: Cluster, member: SimMember, core: RaftCore | null): MemberView['state'] {
   if (member.life === null) return 'down'
   if (member.life.paused) return 'paused'
-  if (core === null) return 'starting'
+  if (core === null) return member.repair.isRepairing ? 'repairing' : 'starting'
   if (core.role === 'leader') return 'leader'
   if (isRemoved(member, cluster)) return 'removed'
   if (core.configuration.members.length === 0) return 'joining'

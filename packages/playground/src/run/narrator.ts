@@ -10,11 +10,14 @@ export type Say = (level: RunEvent['level'], text: string) => void
 export class Narrator implements Observer {
   readonly name = 'narrator'
   readonly #say: Say
+  readonly #hasRead: (id: number) => boolean
   readonly #labels = new Map<string, EntryLabel>()
   readonly #fsynced = new Map<number, number>()
 
-  constructor(say: Say) {
+  /** `hasRead` tells whether a client's read waits at a member. */
+  constructor(say: Say, hasRead: (id: number) => boolean) {
     this.#say = say
+    this.#hasRead = hasRead
   }
 
   /** Returns the label of an entry that any member has written during this run. */
@@ -40,6 +43,11 @@ export class Narrator implements Observer {
   heard(_life: Life, core: RaftCore, message: Message, before: Before): void {
     if (message.term < before.term)
       this.#say('detail', `m${core.id} rejects a message from m${message.from}: term ${message.term} is over.`)
+    // Members also use ReadIndex without a client, to learn whether they are up to date.
+    else if (message.type === 'readIndexRequest' && !this.#hasRead(message.from))
+      this.#say('heartbeat', `m${core.id} is asked by m${message.from} how much of the log is committed.`)
+    else if (message.type === 'readIndexResponse' && !this.#hasRead(core.id))
+      this.#say('heartbeat', `m${core.id} receives the reply of m${message.from} about how much of the log is committed.`)
     else this.#say(message.type.startsWith('heartbeat') ? 'heartbeat' : 'detail', `m${core.id} ${onMessage(core, message)}.`)
   }
 

@@ -99,6 +99,7 @@ export const possibleActions = (member: SimMember, cluster: Cluster): MemberActi
 export async function perform(cluster: Cluster, action: Action): Promise<void> {
   const { say, traffic } = cluster
   if ('client' in action) cluster.clients.call(action)
+  else if (action.type === 'abort') cluster.clients.giveUp(action.call)
   else if (action.type === 'add') say('major', addMember(cluster))
   else if (action.type === 'drop') {
     const { name, from, to } = traffic.drop(action.message)

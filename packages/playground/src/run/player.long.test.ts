@@ -86,7 +86,7 @@ it('reports a link that replays to a different state than it recorded', async ()
   expect((await attempt({ type: 'open', link: { ...first.link, scenario: 'partition' } })).problem).toMatch(/differs/)
 })
 
-function randomAction(random: SeededRandom, { members, messages }: Frame): Action {
+function randomAction(random: SeededRandom, { members, messages, calls }: Frame): Action {
   const [client, key, { id }] = [random.pick(CLIENTS), random.pick(['x', 'é;,']), random.pick(members)]
   return random.pick<Action>([
     ...MEMBER_ACTIONS.map((type) => on(id, type)),
@@ -97,6 +97,7 @@ function randomAction(random: SeededRandom, { members, messages }: Frame): Actio
     partition(`${id}${client}`),
     partition(),
     { type: 'add' },
+    { type: 'abort', call: calls.length },
     { type: 'drop', message: messages[0]?.id ?? 0 },
   ])
 }

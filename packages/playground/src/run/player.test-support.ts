@@ -14,7 +14,7 @@ export async function open(link: SharedLink) {
     expect(problem).toBeNull()
     return frame as Frame
   }
-  const pass = async (ms: number) => send({ type: 'seek', toMs: (await send({ type: 'show' })).link.atMs + ms })
+  const pass = async (ms: number) => send({ type: 'seek', toMs: (await send({ type: 'show' })).nowMs + ms })
   return { first: await send({ type: 'open', link }), attempt, send, pass, act: (action: Action) => send({ type: 'act', action }) }
 }
 

@@ -77,17 +77,20 @@ export class Player {
     else this.#run = await Run.open({ ...run.link, atMs: toMs }, this.#settle)
   }
 
-  #frame({ link, cluster, guide }: Run): Frame {
-    this.#reachedMs = Math.max(this.#reachedMs, link.atMs)
+  #frame({ link, nowMs, cluster, guide }: Run): Frame {
+    this.#reachedMs = Math.max(this.#reachedMs, nowMs)
+    const events = cluster.events.filter(this.#isStep)
     return {
       link,
+      nowMs,
       startMs: guide.endsMs[0] ?? 0,
       reachedMs: this.#reachedMs,
       ...memberViews(cluster),
       groups: cluster.traffic.groups,
       messages: cluster.traffic.messages,
       calls: cluster.clients.calls,
-      events: cluster.events.filter(this.#isStep).slice(-SHOWN_EVENTS),
+      events: events.slice(-SHOWN_EVENTS),
+      hasEarlierEvents: events.length > SHOWN_EVENTS,
       findings: [...cluster.world.findings],
       isHistoryUndecided: cluster.clients.isUndecided,
       guide: { stage: guide.stage, state: guide.state },

@@ -25,8 +25,11 @@ export class Run {
   /** Runs the scenario's introduction, then continues to the link's time. Throws a Refusal if an action of the link is not possible. */
   static async open(link: SharedLink, settle: Settle): Promise<Run> {
     const run = new Run(link, settle)
-    await run.advance(LIMITS.runMs, () => run.guide.state !== 'running')
-    await run.advance(link.atMs)
+    while (run.guide.state === 'running') {
+      await run.#tick()
+      if (run.guide.state === 'running') await run.#performDue()
+    }
+    if (link.atMs >= run.nowMs) await run.advance(link.atMs)
     return run
   }
 
@@ -35,13 +38,18 @@ export class Run {
   }
 
   get link(): SharedLink {
-    return { ...this.#origin, atMs: this.nowMs, actions: this.#actions, check: this.cluster.world.trace.hash }
+    // An action is due but not performed only after a rewind to the start.
+    const atMs = this.#due === null ? this.nowMs : 0
+    return { ...this.#origin, atMs, actions: this.#actions, check: this.cluster.world.trace.hash }
   }
 
   async advance(toMs: number, shouldStop: () => boolean = () => false): Promise<void> {
+    if (this.#due !== null) {
+      await this.#performDue()
+      if (shouldStop()) return
+    }
     while (this.nowMs < Math.min(toMs, LIMITS.runMs)) {
-      await this.cluster.tick()
-      await this.guide.advance()
+      await this.#tick()
       await this.#performDue()
       if (shouldStop()) return
     }
@@ -55,12 +63,18 @@ export class Run {
     this.#actions = [...this.#actions.slice(0, this.#performed++), { atMs: this.nowMs, action }]
   }
 
+  async #tick(): Promise<void> {
+    await this.cluster.tick()
+    await this.guide.advance()
+  }
+
+  get #due(): TimedAction | null {
+    const next = this.#actions[this.#performed]
+    return next !== undefined && next.atMs <= this.nowMs ? next : null
+  }
+
   async #performDue(): Promise<void> {
-    for (
-      let next = this.#actions[this.#performed];
-      next !== undefined && next.atMs <= this.nowMs;
-      next = this.#actions[++this.#performed]
-    ) {
+    for (let next = this.#due; next !== null; next = this.#due) {
       try {
         await perform(this.cluster, next.action)
       } catch (error) {
@@ -68,6 +82,7 @@ export class Run {
         this.#actions = this.#actions.slice(0, this.#performed)
         throw error
       }
+      this.#performed++
       this.guide.leave()
     }
   }

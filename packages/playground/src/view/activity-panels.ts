@@ -2,7 +2,7 @@
 import { type ComponentChild, h } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { type ClientName, CLIENTS, LIMITS } from '../actions.js'
-import type { MessageView, RunEvent } from '../protocol.js'
+import type { CallView, MessageView, RunEvent } from '../protocol.js'
 import type { Props } from './controller.js'
 import { messageIcon } from './diagram.js'
 import { button, fieldList, hint, panel, select } from './elements.js'
@@ -23,21 +23,24 @@ function textInput(label: string, value: string, maxLength: number, set: (value:
   return h('label', null, label, h('input', { type: 'text', value, maxLength, onInput, autocapitalize: 'off', spellcheck: false }))
 }
 
+function callItem({ app }: Props, { client, text, outcome, result, retries, reason }: CallView, number: number): ComponentChild {
+  const notes = [...(retries === 0 ? [] : [`${retries} ${retries === 1 ? 'retry' : 'retries'}`]), ...(reason === undefined ? [] : [reason])]
+  const giveUp = button('Give up', () => app.act({ type: 'abort', call: number }), { class: 'link' })
+  return h(
+    'li',
+    { key: number, class: outcome },
+    h('b', null, client),
+    h('span', { class: 'call' }, text),
+    h('span', { class: 'result' }, `${OUTCOME_MARKS[outcome]} ${result}`),
+    (notes.length > 0 || outcome === 'pending') && h('span', { class: 'notes' }, notes.join('; '), outcome === 'pending' && giveUp),
+  )
+}
+
 export function ClientsPanel({ app, frame }: Props): ComponentChild {
   const [client, setClient] = useState<ClientName>('A')
   const [key, setKey] = useState('x')
   const [value, setValue] = useState('7')
-  const calls = frame.calls
-    .toReversed()
-    .map((call) =>
-      h(
-        'li',
-        { class: call.outcome },
-        h('b', null, call.client),
-        h('span', null, call.text),
-        h('span', { class: 'result' }, `${OUTCOME_MARKS[call.outcome]} ${call.result}`),
-      ),
-    )
+  const calls = frame.calls.map((call, at) => callItem({ app, frame }, call, at + 1)).reverse()
   return panel(
     'clients',
     'Clients',
@@ -88,5 +91,6 @@ export function EventsPanel({ app, frame }: Props): ComponentChild {
   const onChange = (): void => app.inspect({ withHeartbeats: !app.withHeartbeats })
   const toggle = h('label', null, h('input', { type: 'checkbox', checked: app.withHeartbeats, onChange }), 'Heartbeats')
   const items = useMemo(() => frame.events.map(eventItem).reverse(), [JSON.stringify(frame.events)])
-  return panel('events', 'Events', toggle, list(items, 'Nothing has happened yet.'))
+  const earlier = frame.hasEarlierEvents ? [h('li', { key: 'earlier', class: 'hint' }, 'Go back in time to see earlier events.')] : []
+  return panel('events', 'Events', toggle, list([...items, ...earlier], 'Nothing has happened yet.'))
 }

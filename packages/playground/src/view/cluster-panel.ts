@@ -24,11 +24,16 @@ function settingsOf({ core }: Scenario): string {
   return settings.length === 0 ? '' : `Settings: ${settings.join(', ')}`
 }
 
+const adviceFor = (corrupt: readonly number[]): string =>
+  `The log is corrupt on ${corrupt.map((id) => `m${id}`).join(', ')}, so no majority is healthy. A member that gets no intact copy ` +
+  'stops, because going on could lose committed writes. To continue, go back to before the damage, or start a new cluster.'
+
 export function ClusterPanel(props: Props): ComponentChild {
   return panel(
     'cluster',
     'Cluster',
     hint(settingsOf(SCENARIOS[props.frame.link.scenario]) || 'Each ring is an election timer'),
+    props.frame.beyondRepair.length > 0 && h('p', { class: 'advice', role: 'status' }, adviceFor(props.frame.beyondRepair)),
     h(Diagram, props),
     h(
       'ul',

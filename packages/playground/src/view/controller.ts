@@ -2,7 +2,7 @@
 import { type Action, ActionRefusal } from '../actions.js'
 import type { Reference } from '../lessons/script.js'
 import { formatLink, type SharedLink, parseLink, startOf } from '../link.js'
-import type { Command, Frame, PageData, Request, Response } from '../protocol.js'
+import type { Command, Frame, MemberView, PageData, Request, Response } from '../protocol.js'
 import { WorkerClient } from './worker-client.js'
 
 /** The playback speeds, as factors by which playback is slower than real time. */
@@ -41,6 +41,11 @@ export class Controller {
 
   get isBusy(): boolean {
     return this.isPlaying || this.#worker?.isBusy === true
+  }
+
+  /** The member that the controls and keys act on. The chosen one may have been removed, or may belong to another run. */
+  get selected(): MemberView | undefined {
+    return this.frame?.members.find(({ id }) => id === this.member) ?? this.frame?.members[0]
   }
 
   get url(): string {
@@ -83,7 +88,7 @@ export class Controller {
   /** Pauses playback, then sends the command to the worker. */
   command(command: Command): void {
     this.isPlaying = false
-    if (command.type === 'seek') this.nowMs = command.toMs
+    if (command.type === 'seek') this.nowMs = Math.max(command.toMs, this.frame?.startMs ?? 0)
     this.#send(command)
     this.set({ problem: null })
   }
@@ -110,7 +115,7 @@ export class Controller {
   #animate(previousMs: number): void {
     this.#animation = requestAnimationFrame((realMs) => {
       if (!this.isPlaying) return
-      const frameMs = this.frame?.link.atMs ?? 0
+      const frameMs = this.frame?.nowMs ?? 0
       this.nowMs = Math.min(this.nowMs + Math.max(0, realMs - previousMs) / this.slowdown, frameMs + 1 + MAX_FRAME_MS / this.slowdown)
       if (this.nowMs >= frameMs + 1 && this.#worker?.isBusy === false) this.#send({ type: 'play', toMs: Math.floor(this.nowMs) })
       this.#render()
@@ -128,7 +133,7 @@ export class Controller {
     const isPlayback = command?.type === 'play'
     this.#adopt(frame, problem, isPlayback)
     if (this.isPlaying && isPlayback) return
-    if (this.isPlaying || !this.isBusy) this.nowMs = this.frame?.link.atMs ?? 0
+    if (this.isPlaying || !this.isBusy) this.nowMs = this.frame?.nowMs ?? 0
     // Do not update the URL after `open`, so that a refused link stays in the address bar, where the user can correct it.
     if (command?.type !== 'open') this.#saveLocation()
     this.#render()

@@ -37,7 +37,7 @@ function memberNode({ app, frame }: Props, member: MemberView): ComponentChild {
   const control = {
     role: 'button',
     tabindex: 0,
-    'aria-pressed': app.member === id,
+    'aria-pressed': app.selected === member,
     'aria-label': `m${id}, ${stateName(member)}, term ${term}`,
     onClick,
     onKeyDown,

@@ -78,8 +78,7 @@ function partitionControls({ app, frame: { members, groups } }: Props): Componen
 }
 
 export function FaultsPanel(props: Props): ComponentChild {
-  const { members } = props.frame
-  const selected = members.find(({ id }) => id === props.app.member) ?? members[0]
+  const { selected } = props.app
   return h(
     'section',
     { class: 'panel faults', 'aria-label': 'Faults and membership' },

@@ -22,18 +22,27 @@ const ACTIONS: Readonly<Record<string, (app: Controller) => void>> = {
   '-': (app) => app.set({ slowdown: SLOWDOWNS.findLast((each) => each > app.slowdown) ?? app.slowdown }),
   '+': (app) => app.set({ slowdown: SLOWDOWNS.find((each) => each < app.slowdown) ?? app.slowdown }),
   c: (app) => {
-    const isDown = app.frame?.members.find(({ id }) => id === app.member)?.state === 'down'
-    app.act({ type: isDown ? 'restart' : 'crash', member: app.member })
+    const { selected } = app
+    if (selected !== undefined) app.act({ type: selected.state === 'down' ? 'restart' : 'crash', member: selected.id })
   },
   '?': (app) => app.inspect({ dialog: 'help' }),
+}
+
+/** The controls that Space presses while they have the focus. */
+const PRESSED_BY_SPACE = 'button, summary, [type=checkbox], [role=button]'
+
+/** Takes the focus from a control that was clicked with a pointer, so that Space plays. A control reached with Tab keeps it. */
+export function releaseFocus({ detail: clicks }: MouseEvent): void {
+  const { activeElement } = document
+  const isControl = activeElement instanceof HTMLElement || activeElement instanceof SVGElement
+  if (clicks > 0 && isControl && activeElement.matches(PRESSED_BY_SPACE)) activeElement.blur()
 }
 
 export function handleKey(app: Controller, event: KeyboardEvent): void {
   const { key, target } = event
   if (event.ctrlKey || event.metaKey || event.altKey || app.dialog !== null || !(target instanceof Element)) return
   // Skip the shortcut if the focused control uses this key itself.
-  if (target.matches('input[type=text], select')) return
-  if (key === ' ' && target.matches('button, summary, [type=checkbox], [role=button]')) return
+  if (target.matches('input[type=text]') || target.matches(key === ' ' ? PRESSED_BY_SPACE : 'select')) return
   if (key.startsWith('Arrow') && target.matches('[type=range], .log-scroll:focus-visible')) return
   if (app.frame?.members.some(({ id }) => `${id}` === key) === true) return app.set({ member: Number(key) })
   const action = ACTIONS[key.toLowerCase()]

@@ -29,14 +29,14 @@ function entryCell(entry: EntryView | null, isNarrow = false): ComponentChild {
       'div',
       { class: `entry ${stage} ${termClass(term)}`, role: 'img', title },
       h('small', null, `t${term}${stage === 'applied' ? ' ✓' : ''}`),
-      short,
+      h('span', null, short),
     ),
   )
 }
 
 function memberRow({ id, state, log, keys }: MemberView, narrow: readonly boolean[]): ComponentChild {
   const text = keys.map(([key, value]) => `${key}=${value}`).join(' ')
-  const absent = h('i', null, state === 'down' || state === 'starting' ? state : 'none')
+  const absent = h('i', null, state === 'down' || state === 'starting' || state === 'repairing' ? state : 'none')
   return h(
     'tr',
     { key: id },

@@ -19,9 +19,9 @@ function iconButton(name: keyof typeof ICONS, onClick: () => void, className = '
 }
 
 /** Returns the sentence for the playback bar: the most important of the latest events, or a note that nothing is changing. */
-function sentenceOf({ events, link }: Frame): string {
+function sentenceOf({ events, nowMs }: Frame): string {
   const atMs = events.at(-1)?.atMs ?? 0
-  if (link.atMs - atMs > QUIET_AFTER_MS) return `No role, log or key has changed since ${atMs} ms.`
+  if (nowMs - atMs > QUIET_AFTER_MS) return `No role, log or key has changed since ${atMs} ms.`
   const latest = events.filter((event) => event.atMs === atMs)
   const event = latest.find(({ level }) => level === 'violation') ?? latest.findLast(({ level }) => level === 'major') ?? latest[0]
   return event?.text ?? ''
@@ -29,7 +29,10 @@ function sentenceOf({ events, link }: Frame): string {
 
 export function PlaybackBar({ app, frame }: Props): ComponentChild {
   const nowMs = Math.floor(app.nowMs)
-  const onInput = (event: Event): void => app.command({ type: 'seek', toMs: (event.target as HTMLInputElement).valueAsNumber })
+  const onInput = (event: Event): void => {
+    const toMs = (event.target as HTMLInputElement).valueAsNumber
+    app.command({ type: 'seek', toMs: toMs === frame.startMs ? 0 : toMs })
+  }
   return h(
     'div',
     { class: 'playback' },

@@ -1,4 +1,5 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
+export { search } from '../checker/search.js'
 export { AppInstance } from '../clients/app-instance.js'
 export { invariantsOf } from '../invariants/index.js'
 export { SimStreams } from '../network/sim-streams.js'

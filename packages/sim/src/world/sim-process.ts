@@ -109,7 +109,7 @@ export class SimProcess {
     const { id, world, disk, repair, isJoiner, flags } = member
     const kind = world.options.durableState === true ? 'store' : (this.#life.service?.kind ?? 'replica')
     const log = (fields: object, message: string): void => {
-      world.options.log?.(message, id)
+      world.options.log?.(message, id, fields)
       const event = eventOf(fields)
       if (world.isObserved && event === StorageEvent.touchedFile) world.fail(new Violation('touched-files', `false alarm: ${message}`))
       const mark = LOG_MARKS.get(event)
