@@ -222,11 +222,13 @@ consoleTest('every lease, and every key of a lease, can be reached', async (tab)
   await Promise.all(ids.map((ID) => call('lease/revoke', { ID })))
 })
 
-consoleTest("a job's payload is shown whole", async (tab) => {
+consoleTest("a job's payload is shown whole, and stays open when changes are allowed", async (tab) => {
   const data = { text: `${'x'.repeat(5000)} the end` }
   await store.namespace('payload/').queue('mail').add(data)
-  await open(tab, 'jobs/payload/?key=mail')
+  await tab.open(`http://${endpoint}/console#jobs/payload/?key=mail`)
   await tab.page.getByText('Payload', { exact: true }).click()
+  await tab.click('Allow changes')
+  await tab.reads('Cancel …')
   assert.equal(await tab.page.innerText('details pre'), JSON.stringify(data))
   await fitsPhones(tab)
 })

@@ -106,7 +106,7 @@ test('the console shows jobs, and retries and cancels them', { skip: chromiumPat
   await row('Jobs', dead).getByText('550 no such user').first().click()
   await row('Jobs', dead).getByText('Payload').click()
   assert.match(await row('Jobs', dead).innerText(), /jobs-console\.long\.test\.mjs[^]*\{"to":"<img src=x/)
-  assert.equal(await page.locator('main img, .jobs button').count(), 0)
+  assert.equal(await page.locator('main img, .jobs button:visible').count(), 0)
 
   await page.getByLabel('Allow changes').check()
   await row('Jobs', dead).getByRole('button', { name: 'Retry' }).waitFor()

@@ -147,7 +147,8 @@ class JobsScreen implements Screen {
       show: (loaded) => this.#showLoaded(loaded),
       fail: (error) => this.#showFailure(error),
     })
-    context.mayChange.watch(() => void (this.element.checkVisibility() && this.#loader.load()))
+    // Hide the buttons instead of rebuilding the rows, which would close an open payload.
+    context.mayChange.watch((may) => setAttribute(this.#jobs.element, 'data-read-only', !may))
   }
 
   show({ place: namespace, key: queue }: Address): void {
@@ -216,7 +217,7 @@ class JobsScreen implements Screen {
       ? 'No queues or schedules. They appear once store.queue or store.cron is in use.'
       : `${found} Select one to see its jobs.`
     setText(this.#status, isComplete ? status : `${status} The store is too large to search completely: type a namespace if it is missing.`)
-    this.#jobs.show(jobs.jobs, this.#context.mayChange.current)
+    this.#jobs.show(jobs.jobs, null)
     this.#jobPager.show(jobs.next)
     const about = jobs.jobs.length === 0 ? 'No jobs.' : `A page has up to ${PAGE_JOBS} jobs in each state.`
     setText(this.#about, this.#selected === '' ? '' : about + this.#jobPager.text)
@@ -267,7 +268,7 @@ class JobsScreen implements Screen {
         ...(crashes === 0 ? [] : [note(`and ${formatCount(crashes)} ${crashes === 1 ? 'crash' : 'crashes'}`)]),
       ),
       h('div', {}, ...details),
-      h('span', { class: 'actions' }, ...(this.#context.mayChange.current ? actions : [])),
+      h('span', { class: 'actions' }, ...actions),
     ]
   }
 
