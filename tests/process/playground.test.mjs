@@ -130,15 +130,17 @@ browserTest("log cells show their whole text, and on a phone they stay behind th
     await page.setViewportSize({ width, height: 800 })
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), width)
     assert.deepEqual(await cutTexts(page, '.logs tbody .entry, .faults button'), [])
-    const covered = await page.$eval('.log-scroll', (scroller) => {
+    const isEverCovered = await page.$eval('.log-scroll', (scroller) => {
       scroller.scrollIntoView({ block: 'center' })
-      scroller.scrollLeft = 40
       const name = scroller.querySelector('tbody th')
-      const { left, top, width: nameWidth, height } = name.getBoundingClientRect()
-      const points = Array.from({ length: Math.floor(nameWidth) - 2 }, (_, at) => left + 1 + at)
-      return points.filter((x) => globalThis.document.elementFromPoint(x, top + height / 2) !== name).length
+      const offsets = Array.from({ length: 40 }, (_, at) => 5 * at)
+      return offsets.some((offset) => {
+        scroller.scrollLeft = offset
+        const { right, top, height } = name.getBoundingClientRect()
+        return globalThis.document.elementFromPoint(right - 5, top + height / 2) !== name
+      })
     })
-    assert.equal(covered, 0)
+    assert.equal(isEverCovered, false)
   }
 })
 
