@@ -54,8 +54,8 @@ it('says that the server is etcd, if a command lacks --etcd', async () => {
   expect(err).toContain('Add --etcd')
 })
 
-it('saves a snapshot of etcd, and warns only if etcd is unhealthy', async () => {
-  const save = () => run(['--endpoints', endpoint, '--timeout', '20s', 'snapshot', 'save', join(directory, 'backup')])
+it('saves a snapshot of etcd with --stale, and warns only if etcd is unhealthy', async () => {
+  const save = () => run(['--endpoints', endpoint, '--timeout', '20s', 'snapshot', 'save', '--stale', join(directory, 'backup')])
   expect(await save()).toMatchObject({ code: 0, err: '' })
   isHealthy = false
   expect((await save()).err).toContain(`etcd's /health responds with {"health":"false"}`)
