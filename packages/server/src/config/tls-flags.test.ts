@@ -55,6 +55,7 @@ describe('the TLS flags', () => {
   it.each([
     [['--cert-file=c.pem'], /^--cert-file needs --key-file$/],
     [['--client-cert-auth'], /^--client-cert-auth cannot be enforced/],
+    [['--peer-client-cert-auth'], /^--peer-client-cert-auth cannot be enforced/],
     [CLIENT.slice(0, 1), /needs --cert-file and --key-file, or --auto-tls/],
     [[...CLIENT, '--client-cert-auth'], /^--client-cert-auth needs --trusted-ca-file/],
     [[...CLIENT, '--client-crl-file=x'], /^--client-crl-file needs --trusted-ca-file/],
