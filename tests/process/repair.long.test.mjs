@@ -75,7 +75,7 @@ async function checkRepaired(cluster, member, method) {
   await until(async () => (await metrics()).match(`balsa_repairs_total{method="${method}"} 1`), wait)
   assert.match(JSON.stringify(await until(() => cluster.status(member), wait)), /"corruptions":1,"lastCorruption":"/)
   assert.match(readFileSync(member.logFile, 'utf8'), /storage is corrupt[^]*repair: /)
-  // Wait until the repair record is gone from the identity file, because release 0.1.0 cannot open the directory before that.
+  // Wait until the repair record is gone from the identity file.
   await until(() => statSync(join(member.dataDir, 'identity')).size === 40, wait)
 }
 

@@ -72,7 +72,6 @@ class World {
   }
 }
 
-/** `blockSize` is 0 for an instance of release 0.6.0, which writes each hit alone. */
 class Instance {
   readonly requests: (() => Promise<void>)[] = []
   readonly responses: (() => void)[] = []
@@ -104,7 +103,7 @@ class Instance {
           return keys.transaction(transaction)
         }),
     } as unknown as Namespace
-    this.#limits = limiter({ namespace: () => this.#keys } as unknown as Namespace, WINDOW_MS, { blockSize: Math.max(1, blockSize) })
+    this.#limits = limiter({ namespace: () => this.#keys } as unknown as Namespace, WINDOW_MS, { blockSize })
   }
 
   /** Exchanges the limiter's first calls, which record its window. */
@@ -121,14 +120,15 @@ class Instance {
 
   hit(): void {
     const call = this.#note({ type: 'hit', step: this.#world.step })
-    const counting = this.blockSize === 0 ? this.#increment(KEY, 1).then(({ value }) => value) : hit(this.#limits)
-    counting.then((count) => this.#checkCount(call, count)).catch(() => undefined)
+    hit(this.#limits)
+      .then((count) => this.#checkCount(call, count))
+      .catch(() => undefined)
   }
 
   /** Gives back one of this instance's latest hits, as `skipSuccessfulRequests` and `skipFailedRequests` do. */
   refund(): void {
     const [refunded] = this.#counted.splice(-1 - this.#world.random.int(3), 1)
-    if (refunded === undefined || this.blockSize === 0) return
+    if (refunded === undefined) return
     refunded.window?.hits.delete(refunded)
     const queued = this.requests.length
     void this.#limits.decrement(KEY)
@@ -225,9 +225,9 @@ async function takeStep(world: World, instances: Instance[]): Promise<void> {
 }
 
 it.each([
-  ['without blocks', [1, 1, 0]],
+  ['without blocks', [1, 1, 1]],
   ['with blocks', [4, 4]],
-  ['in a mixed deployment', [3, 10, 1, 0]],
+  ['in a mixed deployment', [3, 10, 1, 1]],
 ])(`no limiter admits too many %s, and counts without blocks are exact (replay with BALSA_SEED=${seed})`, async (_, blockSizes) => {
   const world = new World(await openStore())
   recordWarnings()

@@ -20,7 +20,7 @@
  *     row       member | u8 role | u8 stage | varint replaces (0 = none) | varint rounds | varint lag | u8 healthy | varint heardMsAgo
  *               | u8 sending
  *
- * A row that is not healthy, has heardMsAgo 0 and is not probed means a stalled disk. Older clients show such a member as silent.
+ * A row that is not healthy, has heardMsAgo 0 and is not probed means a stalled disk.
  */
 import { asMemberId, type Member, type MembershipChange } from '@balsa/raft'
 import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/raft/internal'

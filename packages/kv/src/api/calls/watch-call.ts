@@ -94,7 +94,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
     return this.#queue.length > 0
   }
 
-  /** Asks the member for a `progress` event. Members before 0.4.0 and etcd ignore it, and a request can be lost. */
+  /** Asks the member for a `progress` event. etcd ignores it, and a request can be lost. */
   requestProgress(): void {
     this.#attempt?.credit(0)
   }

@@ -3,7 +3,7 @@ import { BalsaError } from '@balsa/raft'
 import type { WatchOptions } from '../store-types.js'
 import { LIBRARY } from './option-symbols.js'
 
-/** A member serves this many watches on one connection of the native protocol. So do all earlier releases. */
+/** A member serves this many watches on one connection of the native protocol. */
 export const MAX_WATCHES = 20_000
 
 /** Marks the options of a watch that one of Balsa's libraries opens. */

@@ -1,6 +1,6 @@
 /**
  * Waits until a mirror has reached a revision. Events advance the mirror only when its own keys change, so for any other revision it needs
- * proof that no event is missing. From cluster version 4 the member reports the watch's position on request. With older members and etcd,
+ * proof that no event is missing. A member reports the watch's position on request. With etcd,
  * the client reads the selection's key count and newest put instead, which makes the server scan those keys.
  */
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'

@@ -50,7 +50,7 @@ export class LinkedStore extends SessionStore {
     breakWatches(): void
   }
 
-  /** If `clusterVersion` is below 4, the fake member ignores progress requests. */
+  /** With etcd's `clusterVersion`, 1, the fake member ignores progress requests. */
   constructor(log: OneLog, clusterVersion: number = MAX_CLUSTER_VERSION, options: Partial<SessionStoreOptions> = {}) {
     const ports = { clock: log.clock, random: log.random.fork(), ...options }
     const local = new LocalBackend({ connect: () => channel, close: async () => undefined }, ports)
