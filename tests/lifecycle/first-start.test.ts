@@ -53,6 +53,12 @@ it.each(['balsad', 'replicate', 'Replica'] as const)('%s: members can be started
   expect(await m1.add()).toBe(1)
 })
 
+it.each(['balsad', 'replicate'] as const)('%s: one member creates the cluster for others that may only join', async (entryPoint) => {
+  const site = await nodeSite(entryPoint)
+  const [m1] = await Promise.all([site.start('m1'), site.start('m2', { join: true }), site.start('m3', { join: true })])
+  expect(await m1.add()).toBe(1)
+})
+
 it("with --initial-cluster-state new, a majority of balsad's members suffices, as in etcd", async () => {
   const site = await nodeSite('balsad')
   const [m1] = await Promise.all([site.start('m1', { isSaidToBeNew: true }), site.start('m2', { isSaidToBeNew: true })])

@@ -9,6 +9,9 @@ import { root } from '../../scripts/processes.mjs'
 import { appDirectory } from '../process/apps.mjs'
 import { PREVIOUS, releasedBuild } from './released-build.mjs'
 
+/** The upgrade step for a cluster that runs on loopback without a secret. */
+const WITHOUT_SECRET = { BALSA_SECRET: '', BALSA_INSECURE: 'true' }
+
 const LIMIT = { timeout: 240_000 }
 const IDS = ['a', 'b', 'c']
 const OLD = pathToFileURL(releasedBuild().index).href
@@ -52,7 +55,7 @@ async function oldCluster(context) {
   let [lines, sum] = [0, 0]
   /** @param {string} id @param {string} release */
   const start = (id, release, options = {}) =>
-    running.set(id, site.start(['app.js', release, JSON.stringify({ id, dataDir: id, members: site.members, insecure: true, ...options })]))
+    running.set(id, site.start(['app.js', release, JSON.stringify({ id, dataDir: id, members: site.members, ...options })], WITHOUT_SECRET))
   /** @param {string} id @param {string} call */
   async function ask(id, call) {
     const line = `${call} ${++lines}`

@@ -91,7 +91,10 @@ export function decideOrDefer(plan: StartPlan, peers: readonly Peer[]): Decision
 /** Decides when a deferred wait for all members is over. */
 export function decideDeferred(plan: StartPlan, peers: readonly Peer[]): Decision {
   const { initial: outcome } = plan
-  const unheard = peers.filter(({ state }) => state === null || !('clusterId' in state) || state.clusterId !== outcome.clusterId)
+  // A member that may only join has said that it has no data, and waits for this one to run.
+  const isHeard = (state: PeerState | null): boolean =>
+    state?.type === 'starting' ? state.hasData === false : state !== null && 'clusterId' in state && state.clusterId === outcome.clusterId
+  const unheard = peers.filter(({ state }) => !isHeard(state))
   const reason = waitsForAll(unheard)
   const established = runningAmong(peers).filter(({ state }) => state.established)
   if (unheard.length === 0 || established.some(({ state }) => state.clusterId === outcome.clusterId)) return { outcome, afterMs: 0, reason }
