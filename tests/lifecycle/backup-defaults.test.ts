@@ -105,20 +105,38 @@ it('a quiet store keeps its history for hours, and after a day its backup lacks 
   expect(await saved()).toEqual(['<kept value>'])
 })
 
-it('salvage writes no snapshot that has lost its users, unless that is asked for', async () => {
-  const site = await nodeSite('balsad')
-  const node = await site.start('m1', { alone: true })
-  const ctl = (...args: string[]) => balsactl(['--endpoints', site.firstEndpoint, '--timeout=60s', ...args], { stdin: 'example\n' })
-  for (const name of ['root', 'annabel']) await ctl('user', 'add', name)
-  await ctl('user', 'grant-role', 'root', 'root')
-  expect(await ctl('auth', 'enable')).toMatchObject({ code: 0 })
-  await node.close()
-  for (const name of await readdir(site.path('m1', 'tables'))) {
-    const file = site.path('m1', 'tables', name)
-    await writeFile(file, (await readFile(file, 'latin1')).replaceAll('annabel', 'ANNABEL'), 'latin1')
+describe('salvage of a directory whose record of users is damaged', () => {
+  async function damaged() {
+    const site = await nodeSite('balsad')
+    // The stop takes a checkpoint that has no users yet.
+    const first = await site.start('m1', { alone: true })
+    await first.add()
+    await first.close()
+    const node = await site.start('m1', { alone: true })
+    const ctl = (...args: string[]) => balsactl(['--endpoints', site.firstEndpoint, '--timeout=60s', ...args], { stdin: 'example\n' })
+    for (const name of ['root', 'annabel']) await ctl('user', 'add', name)
+    await ctl('user', 'grant-role', 'root', 'root')
+    expect(await ctl('auth', 'enable')).toMatchObject({ code: 0 })
+    await node.close()
+    for (const name of await readdir(site.path('m1', 'tables'))) {
+      const file = site.path('m1', 'tables', name)
+      await writeFile(file, (await readFile(file, 'latin1')).replaceAll('annabel', 'ANNABEL'), 'latin1')
+    }
+    const salvage = (...flags: string[]) => balsactl(['salvage', site.path('saved'), '--data-dir', site.path('m1'), ...flags])
+    return { site, salvage }
   }
-  const salvage = (...flags: string[]) => balsactl(['salvage', site.path('saved'), '--data-dir', site.path('m1'), ...flags])
-  expect(await salvage()).toMatchObject({ code: 1, err: expect.stringContaining('--without-users') })
-  expect(existsSync(site.path('saved'))).toBe(false)
-  expect(await salvage('--without-users')).toMatchObject({ code: 0, out: expect.stringContaining('authentication is disabled') })
+
+  it('keeps the users if an earlier checkpoint and the log still have them', async () => {
+    const { site, salvage } = await damaged()
+    expect(await salvage()).toMatchObject({ code: 0 })
+    expect(await readFile(site.path('saved'), 'latin1')).toContain('annabel')
+  })
+
+  it('otherwise writes no snapshot, unless one without users is asked for', async () => {
+    const { site, salvage } = await damaged()
+    await site.loseLog('m1')
+    expect(await salvage()).toMatchObject({ code: 1, err: expect.stringContaining('--without-users') })
+    expect(existsSync(site.path('saved'))).toBe(false)
+    expect(await salvage('--without-users')).toMatchObject({ code: 0, out: expect.stringContaining('authentication is disabled') })
+  })
 })

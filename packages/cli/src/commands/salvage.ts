@@ -31,6 +31,7 @@ interface Saved {
   readonly lostKeys: readonly Loss[]
   readonly warnings: readonly string[]
   readonly earlierCheckpoint?: true
+  readonly lostUsers?: true
 }
 
 /** A checkpoint's readable data in scratch files, with the log applied to it. */
@@ -56,10 +57,7 @@ export async function salvage(path: string, flags: SalvageFlags, io: Io): Promis
   const lock = await openDataDirectory(dataDir, { inspectOnly: true })
   try {
     if (!existsSync(join(lock.path, 'tables'))) await requireMember(lock.path)
-    const saved = await withSalvage(lock.path, (found) => {
-      if (found.mayHaveLostUsers && flags.withoutUsers !== true) throw usersLost(dataDir)
-      return save(found, lock.path, path)
-    })
+    const saved = await withSalvage(lock.path, (found) => save(found, lock.path, path, flags))
     if (saved === null)
       throw new BalsaError('DATA_DIRECTORY', `${dataDir} has no data files`, { hint: 'Run balsactl doctor --data-dir on it.' })
     await io.out(output === 'json' ? json({ file: path, ...saved, lostKeys: saved.lostKeys.map(lossAsJson) }) : asText(path, saved))
@@ -74,10 +72,11 @@ const usersLost = (dataDir: string): BalsaError =>
     hint: 'Pass --without-users to save it anyway. If authentication was enabled, add the users and enable it before clients can connect.',
   })
 
-async function save(found: Salvage, directory: string, path: string): Promise<Saved> {
+async function save(found: Salvage, directory: string, path: string, flags: SalvageFlags): Promise<Saved> {
   const scratch = await mkdtemp(`${path}.tmp-`)
   try {
     const saved = await withRebuilt(found, directory, scratch, (newest) => saveBest(newest, directory, scratch))
+    if (saved.lostUsers === true && flags.withoutUsers !== true) throw usersLost(directory)
     await rename(join(scratch, 'backup'), path)
     await syncName(path)
     return saved
@@ -144,7 +143,8 @@ async function withRebuilt<Result>(
       ...(await replay(found, directory, machine, backend)),
     ]
     const { revision, keys, compactedRevision } = machine.query({ type: 'stats' })
-    return await use({ backend, machine, summary: { revision, keys, compactedRevision, lostKeys: lostKeysOf(found), warnings } })
+    const summary = { revision, keys, compactedRevision, lostKeys: lostKeysOf(found), warnings }
+    return await use({ backend, machine, summary: found.mayHaveLostUsers ? { ...summary, lostUsers: true } : summary })
   } finally {
     await backend.close({ flush: false })
     await rm(tables, { recursive: true })
