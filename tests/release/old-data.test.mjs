@@ -75,7 +75,7 @@ for (const release of ['0.2.0', '0.3.0']) {
   test(`${release}: recover keeps the log of a directory that still has its old file names`, async (t) => {
     const { cluster, expected, member } = await memberOn(t, release, 'member', 'killed')
     const { identity } = await surveyStore({ fileSystem: new NodeFileSystem(), directory: member.dataDir, crc32 })
-    await succeed(cluster, 'recover', '--force', '--data-dir', member.dataDir, '--yes', formatId(identity.clusterId))
+    await succeed(cluster, 'recover', '--bump-revision=0', '--force', '--data-dir', member.dataDir, '--yes', formatId(identity.clusterId))
     await startUpgraded(cluster)
     await useWithUsers(cluster, expected.killed)
   })
