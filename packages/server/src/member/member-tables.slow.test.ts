@@ -58,7 +58,8 @@ it('restarts from its own tables, including after it installed a snapshot', asyn
   expect(keysOf(back)).toBe(200)
   let restored = 0
   back.replica.on('restored', () => void restored++)
-  await eventually(() => keysOf(back) === 2600)
+  // The status shows the new keys before the restore has ended and the event is emitted.
+  await eventually(() => keysOf(back) === 2600 && restored > 0)
   expect(restored).toBe(1)
   await back.close()
   expect(keysOf(await restart(away))).toBe(2600)
