@@ -43,6 +43,19 @@ it('a state machine may change the command that it applies', async () => {
   expect(await wordsAfterReturn()).toEqual(['one'])
 })
 
+it('a command that a state machine keeps holds no other bytes in memory', async () => {
+  const cluster = await TestReplicas.open(1)
+  const { replica, machine } = await cluster.leader()
+  const apply = machine.apply.bind(machine)
+  const batches: number[][] = []
+  machine.apply = (batch: readonly AppliedCommand[]) => {
+    batches.push(batch.map(({ command }) => command.buffer.byteLength))
+    return apply(batch)
+  }
+  await cluster.run(Promise.all(['one', 'three'].map((word) => replica.propose(bytesOf(word)))))
+  expect(batches).toEqual([[3, 5]])
+})
+
 it("a call to the caller's own member gets the request as it was", async () => {
   const cluster = await TestReplicas.open(1)
   const { replica } = await cluster.leader()

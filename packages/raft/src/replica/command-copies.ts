@@ -11,13 +11,6 @@ export const SHARES_COMMANDS: unique symbol = Symbol('shares commands')
 /** Returns anything but bytes as it is, so that the usual check refuses it. */
 export const copyOfCommand = (command: Uint8Array): Uint8Array => (isBytes(command) ? new Uint8Array(command) : command)
 
-/** Copies a batch into one buffer, because an allocation for each command costs several times as much. */
-export function copyOfBatch(batch: readonly AppliedCommand[]): AppliedCommand[] {
-  const bytes = new Uint8Array(batch.reduce((sum, { command }) => sum + command.length, 0))
-  let end = 0
-  return batch.map(({ index, term, timeMs, command }) => {
-    bytes.set(command, end)
-    end += command.length
-    return { index, term, timeMs, command: bytes.subarray(end - command.length, end) }
-  })
-}
+/** Each command gets a buffer of its own. A shared one would stay in memory for a single kept command, and be emptied by a transfer. */
+export const copyOfBatch = (batch: readonly AppliedCommand[]): AppliedCommand[] =>
+  batch.map(({ index, term, timeMs, command }) => ({ index, term, timeMs, command: new Uint8Array(command) }))

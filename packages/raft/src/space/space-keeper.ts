@@ -92,7 +92,8 @@ export class SpaceKeeper extends DiskSpace {
 
   override admits = (command: Uint8Array): boolean => {
     try {
-      return !this.isStuck && (this.#user ?? this.replica?.machine)?.freesSpace?.(command) === true
+      // A copy, because a state machine may decode its commands in place.
+      return !this.isStuck && (this.#user ?? this.replica?.machine)?.freesSpace?.(new Uint8Array(command)) === true
     } catch {
       // Do not throw, because the core calls this in the middle of a step.
       return false

@@ -28,6 +28,14 @@ class Counter implements StateMachine<number, 'value', number> {
 const add = (amount: number): Uint8Array => Uint8Array.of(amount)
 
 describe('testCluster', () => {
+  it('lets a caller reuse its buffer at once, as a replica does', async () => {
+    const cluster = await testCluster({ size: 3, seed: 7, machine: () => new Counter() })
+    const command = add(1)
+    const proposed = cluster.propose(command)
+    command.fill(2)
+    expect(await proposed).toBe(1)
+  })
+
   it('keeps a counter through the loss of its leader', async () => {
     const cluster = await testCluster({ size: 3, seed: 7, machine: () => new Counter() })
     expect(await cluster.propose(add(2))).toBe(2)

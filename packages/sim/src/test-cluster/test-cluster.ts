@@ -12,7 +12,7 @@ import {
   type SnapshotPolicy,
   type StateMachine,
 } from '@balsa/raft'
-import { checkOptions, messageOf, type OptionKinds } from '@balsa/raft/internal'
+import { checkOptions, copyOfCommand, messageOf, type OptionKinds } from '@balsa/raft/internal'
 import type { NetworkConditions } from '../network/sim-network.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { Trace } from '../world/trace.js'
@@ -174,7 +174,8 @@ export class TestCluster<Result, Query, Answer> {
    * timeout.
    */
   async propose(command: Uint8Array, options: ProposeOptions & { readonly member?: number } = {}): Promise<Result> {
-    const { result } = await this.call(options, 'OUTCOME_UNKNOWN', (replica, call) => replica.propose(command, call))
+    const own = copyOfCommand(command)
+    const { result } = await this.call(options, 'OUTCOME_UNKNOWN', (replica, call) => replica.propose(own, call))
     return result as Result
   }
 
