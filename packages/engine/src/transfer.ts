@@ -16,7 +16,7 @@ import type { State } from './state.js'
 const PREFIX_BYTES = MAGIC.length + 4
 
 /** Whether a transfer that starts with these bytes, at least 8 of them, comes from this engine. */
-export const isEngineTransfer = (start: Uint8Array): boolean => bytesEqual(start.subarray(0, MAGIC.length), MAGIC)
+const isEngineTransfer = (start: Uint8Array): boolean => bytesEqual(start.subarray(0, MAGIC.length), MAGIC)
 
 /** A segment in transfer. `crc` is the checksum of its first `checked` bytes. */
 interface Passing {
