@@ -1,6 +1,6 @@
 /**
- * Maps the source cluster's leases to leases in the target, with the same ids where those are free. A target lease is renewed as long as
- * its source lease lives. When the migration ends it has its full TTL, within which its holder must reconnect to the target.
+ * Maps the leases that users have granted to leases in the target, with the same ids where those are free. A target lease is renewed as
+ * long as its source lease lives. When the migration ends it has its full TTL, within which its holder must reconnect to the target.
  */
 import { keyToString } from '@balsa/machine/internal'
 import { LeaseService } from '@balsa/proto/etcdserverpb'

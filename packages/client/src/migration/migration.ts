@@ -4,13 +4,14 @@
  * revisions.
  */
 import { prefixRange } from '@balsa/kv/internal'
-import { bytesEqual, compareBytes, type KeyRange } from '@balsa/machine/internal'
+import { bytesEqual, compareBytes, isKeyLease, type KeyRange } from '@balsa/machine/internal'
 import { KVService, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError, type Clock, type Crc32, type ErrorCode, type Random } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
 import { explainDenial } from './denial.js'
 import { type Changed, changesFrom, isDeletion } from './follow.js'
+import { isEnding, MappedKeyLeases } from './key-leases.js'
 import { summarize, pairsAt, isUnleased, joinByKey } from './key-space.js'
 import { MappedLeases } from './leases.js'
 import { type ProgressRecord, PROGRESS_KEY } from './progress-record.js'
@@ -66,6 +67,8 @@ const MAX_DIFFERING = 10
 const REPORT_EVERY = 100
 /** Limits the retries when the source compacts its history faster than a comparison finishes. */
 const MAX_COMPARISONS = 5
+/** Limits the retries when leases keep ending in the target before their keys are written. */
+const MAX_LOST_LEASES = 5
 
 /** Transient errors, after which `follow` retries. */
 const TRANSIENT: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'DEADLINE', 'OVERLOADED', 'OUTCOME_UNKNOWN'])
@@ -80,6 +83,7 @@ export class Migration {
   readonly #space: KeyRange
   readonly #target: Target
   readonly #leases: MappedLeases
+  readonly #keyLeases: MappedKeyLeases
   readonly #floor: RevisionFloor | null
   /** Whether the target may hold keys that the source lacks. */
   #mayHaveMore: boolean
@@ -96,6 +100,7 @@ export class Migration {
     this.#floor = options.allowLowerRevisions === true ? null : new RevisionFloor(options.to, () => target.recordProgress(target.revision))
     this.#mayHaveMore = mayHaveMore
     const { prefix = new Uint8Array(0) } = options
+    this.#keyLeases = new MappedKeyLeases(options)
     this.#leases = new MappedLeases({ ...options, moves: (key) => bytesEqual(key.subarray(0, prefix.length), prefix) })
   }
 
@@ -142,7 +147,7 @@ export class Migration {
   }
 
   get leases(): number {
-    return this.#leases.size
+    return this.#leases.size + this.#keyLeases.size
   }
 
   /**
@@ -150,17 +155,25 @@ export class Migration {
    * that the source no longer has.
    */
   async copy(signal?: AbortSignal): Promise<void> {
-    for (;;) {
+    for (let failures = 1; ; failures++) {
       const before = this.revision
       try {
         return await this.#copyAtOnce(signal)
       } catch (error) {
-        // The source compacted the revision during a slow copy. Copied keys stay, so a retry at a newer revision has less to do.
-        if (!(error instanceof BalsaError) || error.code !== 'COMPACTED') throw error
+        // The source compacted the revision during a slow copy, or a lease ended before its key was written. Copied keys stay, so a retry
+        // at a newer revision has less to do.
+        if (!(error instanceof BalsaError) || (error.code !== 'COMPACTED' && error.code !== 'LEASE_NOT_FOUND')) throw error
         await this.#target.recover()
-        if (this.revision === before) throw error
+        if (this.revision > before) failures = 0
+        else if (error.code === 'COMPACTED' || failures === MAX_LOST_LEASES) throw error
+        if (error.code === 'LEASE_NOT_FOUND') await this.#findLostLeases()
       }
     }
+  }
+
+  #findLostLeases(): Promise<void> {
+    this.#keyLeases.forget()
+    return this.#leases.renewAll()
   }
 
   /** Copies the key space as of one source revision. */
@@ -204,7 +217,8 @@ export class Migration {
       if (pair !== null && !isProgressKey(pair.key) && (pair.modRevision > since || (other === null && this.#mayHaveMore)))
         changed.push({ key: new Uint8Array(pair.key), modRevision: pair.modRevision })
       // The key needs no copy, but its lease must be kept alive.
-      else if (pair !== null && other !== null && other.lease !== 0n) await this.#leases.of(pair.lease, other.lease)
+      else if (pair !== null && other !== null && other.lease !== 0n && !isKeyLease(pair.lease))
+        await this.#leases.of(pair.lease, other.lease)
       if (pair === null && other !== null && !isProgressKey(other.key)) surplus.push(new Uint8Array(other.key))
       seen += 1
       if (seen % 1000 === 0) this.#report('looking', seen, null)
@@ -215,39 +229,37 @@ export class Migration {
 
   /** Yields one step per mod revision, in order, and prefetches the values. */
   async *#steps(changed: readonly Listed[], revision: number): AsyncGenerator<Step, void, undefined> {
-    const ahead: Promise<readonly KeyValue[]>[] = []
+    const ahead: Promise<readonly (KeyValue | undefined)[]>[] = []
     let asked = 0
     let step: Change[] = []
     for (let begin = 0; begin < changed.length; begin += VALUES_PER_READ) {
       for (; asked < changed.length && ahead.length < READS_AHEAD; asked += VALUES_PER_READ)
         ahead.push(this.#valuesOf(changed.slice(asked, asked + VALUES_PER_READ), revision))
-      for (const [at, pair] of ((await ahead.shift()) ?? []).entries()) {
-        step.push(await this.#putOf(pair))
-        if (changed[begin + at + 1]?.modRevision === pair.modRevision) continue
-        yield { revision: pair.modRevision, changes: step }
+      const pairs = (await ahead.shift()) ?? []
+      for (const [at, { key, modRevision }] of changed.slice(begin, begin + VALUES_PER_READ).entries()) {
+        const pair = pairs[at]
+        step.push(pair === undefined ? { key, put: null } : await this.#putOf(pair))
+        if (changed[begin + at + 1]?.modRevision === modRevision) continue
+        yield { revision: modRevision, changes: step }
         step = []
       }
     }
   }
 
-  /** Reads the values of keys that were listed at `revision`. */
-  #valuesOf(listed: readonly Listed[], revision: number): Promise<readonly KeyValue[]> {
+  /** Reads the values of keys that were listed at `revision`. A key that has expired since then has none. */
+  #valuesOf(listed: readonly Listed[], revision: number): Promise<readonly (KeyValue | undefined)[]> {
     const success = listed.map(({ key }): RequestOpInit => ({ request: { case: 'requestRange', value: { key, revision } } }))
-    const asked = this.#options.from.call(Txn, { success }, { repeatable: true }).then(({ responses }) =>
-      responses.map(({ response }) => {
-        const [pair] = response?.case === 'responseRange' ? response.value.kvs : []
-        if (pair === undefined)
-          throw new BalsaError('MALFORMED', `the source listed a key at revision ${revision} but did not return its value`)
-        return pair
-      }),
-    )
+    const asked = this.#options.from
+      .call(Txn, { success }, { repeatable: true })
+      .then(({ responses }) => responses.map(({ response }) => (response?.case === 'responseRange' ? response.value.kvs[0] : undefined)))
     // Avoid an unhandled rejection. The caller sees the error when it awaits this read.
     asked.catch(() => undefined)
     return asked
   }
 
   async #putOf({ key, value, lease }: KeyValue): Promise<Change> {
-    return { key, put: { value, lease: await this.#leases.of(lease) } }
+    const mapped = isKeyLease(lease) ? await this.#keyLeases.of(lease) : await this.#leases.of(lease)
+    return { key, put: mapped === null ? null : { value, lease: mapped } }
   }
 
   /** Applies the source's changes until the signal fires, and retries transient errors on either side. */
@@ -264,7 +276,7 @@ export class Migration {
       } catch (error) {
         if (!(error instanceof BalsaError)) throw error
         if (signal.aborted && error.code === 'ABORTED') return
-        if (error.code === 'LEASE_NOT_FOUND') await this.#leases.renewAll()
+        if (error.code === 'LEASE_NOT_FOUND') await this.#findLostLeases()
         else if (error.code !== 'COMPACTED' && !TRANSIENT.has(error.code)) throw error
         isGone ||= error.code === 'COMPACTED'
         await new Promise<void>((resolve) => void this.#options.clock.setTimer(PAUSE_MS, resolve))
@@ -306,7 +318,7 @@ export class Migration {
     }
   }
 
-  /** Compares source and target key by key, each at a fixed revision. */
+  /** Compares source and target key by key, each at a fixed revision. A key may expire a little sooner on one side. */
   async compare(signal?: AbortSignal): Promise<Comparison> {
     const { from, to, crc32 } = this.#options
     const sides = await Promise.all([summarize(from, this.#space), summarize(to, this.#space)])
@@ -326,6 +338,8 @@ export class Migration {
       if (signal?.aborted === true) stop(signal)
       const key = a?.key ?? b?.key
       if (key === undefined || isProgressKey(key)) continue
+      const isAtItsEnd = a === null ? await isEnding(to, b?.lease ?? 0n) : b === null && (await isEnding(from, a.lease))
+      if (isAtItsEnd) continue
       count(0, a)
       count(1, b)
       if (!isSame(a, b) && differing.length < MAX_DIFFERING) differing.push(key)
@@ -355,7 +369,7 @@ export class Migration {
     return { ...comparison, equal: differing.length === 0, differing }
   }
 
-  /** Ends the migration: renews the target's leases to their full TTL, and deletes the progress record. */
+  /** Ends the migration: renews the leases that users have granted to their full TTL, and deletes the progress record. */
   async finish(): Promise<void> {
     if (this.#floor !== null) {
       await this.#floor.reach((await summarize(this.#options.from, this.#space)).revision + 1)
