@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import type { KeyValueStore } from '@balsa/kv'
-import { isKeyLease, keyLeaseId } from '@balsa/machine/internal'
+import { isKeyLease, keyLeaseId, MIN_LEASE_TTL_MS } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import type { ImportRecord } from './import-record.js'
 
@@ -22,7 +22,8 @@ export class ImportLeases {
 
   async expiryOf({ ttlMs, lease }: Pick<ImportRecord, 'ttlMs' | 'lease'>): Promise<{ readonly lease?: bigint; readonly ttlMs?: number }> {
     if (ttlMs === null) return { lease: 0n }
-    if (lease === null) return { ttlMs }
+    // A grant would round a short TTL up.
+    if (lease === null || (ttlMs < MIN_LEASE_TTL_MS && namesKeyLease(lease))) return { ttlMs }
     const remembered = this.#mapFor(lease)
     const granted = remembered.get(lease) ?? this.#grant(lease, ttlMs)
     if (remembered.size >= MAX_REMEMBERED_LEASES) remembered.clear()

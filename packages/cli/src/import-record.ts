@@ -8,13 +8,15 @@ export interface ImportRecord {
   readonly key: Uint8Array
   readonly value: Uint8Array
   readonly ttlMs: number | null
+  /** The Unix time at which the key ends, even if `ttlMs` has not passed since the import. */
+  readonly expiresAtMs: number | null
   /** The lease ID from the export. Records with the same ID share one new lease. */
   readonly lease: string | null
 }
 
 type Fields = Readonly<Record<string, unknown>>
 
-const USED = ['key', 'keyEncoding', 'value', 'valueEncoding', 'lease', 'ttlMs']
+const USED = ['key', 'keyEncoding', 'value', 'valueEncoding', 'lease', 'ttlMs', 'expiresAt']
 /** Fields that import ignores: exports contain them, but the store assigns them. */
 const IGNORED = ['createRevision', 'modRevision', 'version', 'revision', 'ageMs']
 
@@ -30,9 +32,20 @@ export function parseRecord(line: string): ImportRecord {
   if (bytes > LARGE_REQUEST_BYTES) throw new UsageError(`key and value have ${bytes} bytes; the limit is ${LARGE_REQUEST_BYTES}`)
   const { ttlMs = null, lease = null } = fields
   if (lease !== null && typeof lease !== 'string') throw new UsageError('"lease" must be a string or null')
-  if (ttlMs === null && lease === null) return { key, value, ttlMs, lease }
-  if (typeof ttlMs === 'number' && Number.isInteger(ttlMs) && ttlMs >= 1 && ttlMs <= MAX_LEASE_TTL_MS) return { key, value, ttlMs, lease }
+  const expiresAtMs = timeOf(fields)
+  if (ttlMs === null && lease === null && expiresAtMs === null) return { key, value, ttlMs, expiresAtMs, lease }
+  if (typeof ttlMs === 'number' && Number.isInteger(ttlMs) && ttlMs >= 1 && ttlMs <= MAX_LEASE_TTL_MS)
+    return { key, value, ttlMs, expiresAtMs, lease }
   throw new UsageError(`a key that expires needs "ttlMs", an integer from 1 to ${MAX_LEASE_TTL_MS}, not ${JSON.stringify(ttlMs)}`)
+}
+
+function timeOf({ expiresAt = null }: Fields): number | null {
+  if (expiresAt === null) return null
+  // Without a time zone, the result would depend on the machine.
+  const timeMs =
+    typeof expiresAt === 'string' && /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(expiresAt) ? Date.parse(expiresAt) : Number.NaN
+  if (!Number.isNaN(timeMs)) return timeMs
+  throw new UsageError(`"expiresAt" must be a time such as "2030-01-31T12:00:00Z", not ${JSON.stringify(expiresAt).slice(0, 60)}`)
 }
 
 function parseObject(line: string): Fields {

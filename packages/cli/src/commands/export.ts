@@ -1,4 +1,5 @@
 import type { KeyValue, KeyValueStore } from '@balsa/kv'
+import { isKeyLease } from '@balsa/machine/internal'
 import { type Encoding, type EncodingFlags, encodingOf } from '../bytes.js'
 import { entryJson } from '../entries.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -41,8 +42,14 @@ export async function exportKeys(key: string | undefined, flags: CommonFlags & E
 
 async function linesOf(store: KeyValueStore, entries: readonly KeyValue[], encoding: Encoding): Promise<string> {
   const leases = [...new Set(entries.map(({ lease }) => lease))].filter((lease) => lease !== 0n)
-  // If a lease has expired since the exported revision, export its keys with the minimum TTL of 1 ms.
-  const ttlOf = async (lease: bigint) => [lease, Math.max(1, Math.ceil((await store.leaseInfo(lease))?.remainingMs ?? 0))] as const
-  const ttls = new Map(await Promise.all(leases.map(ttlOf)))
-  return entries.map((entry) => jsonLine({ ...entryJson(entry, encoding), ttlMs: ttls.get(entry.lease) })).join('')
+  const expiryOf = async (lease: bigint) => {
+    const askedAtMs = Date.now()
+    const remainingMs = Math.ceil((await store.leaseInfo(lease))?.remainingMs ?? 0)
+    // An expiring key's time also runs while it is in the file. The holder of any other lease gets its remaining time to come back.
+    const expiresAt = isKeyLease(lease) ? new Date(askedAtMs + remainingMs).toISOString() : undefined
+    // If a lease has expired since the exported revision, export its keys with the minimum TTL of 1 ms.
+    return [lease, { ttlMs: Math.max(1, remainingMs), expiresAt }] as const
+  }
+  const expiries = new Map(await Promise.all(leases.map(expiryOf)))
+  return entries.map((entry) => jsonLine({ ...entryJson(entry, encoding), ...expiries.get(entry.lease) })).join('')
 }

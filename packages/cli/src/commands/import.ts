@@ -20,7 +20,7 @@ const BATCH_BYTES = 512 * 1024
 /** Streams JSON Lines into the store, in their order. */
 export async function importKeys(file: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
-  const imported = await withStatusLine(io, 'importing', async (_io, report) => {
+  const { imported, expired } = await withStatusLine(io, 'importing', async (_io, report) => {
     let total = 0
     let oversized: ImportRecord | undefined
     // Validate a regular file before writing, so that a bad line leaves the store untouched. A pipe cannot be read twice.
@@ -38,7 +38,7 @@ export async function importKeys(file: string, flags: CommonFlags, io: Io): Prom
           await writer.write(batch)
           report(`${writer.written}${total === 0 ? '' : ` of ${total}`} keys`)
         }
-        return writer.written
+        return { imported: writer.written, expired: writer.expired }
       } catch (cause) {
         if (writer.written === 0) throw cause
         // Report OUTCOME_UNKNOWN, because the original error's exit code would imply that nothing was written.
@@ -46,7 +46,9 @@ export async function importKeys(file: string, flags: CommonFlags, io: Io): Prom
       }
     })
   })
-  await io.out(options.output === 'json' ? json({ imported }) : `imported ${imported} ${imported === 1 ? 'key' : 'keys'}\n`)
+  const skipped = expired === 0 ? '' : `, skipped ${expired} that had expired`
+  const text = `imported ${imported} ${imported === 1 ? 'key' : 'keys'}${skipped}\n`
+  await io.out(options.output === 'json' ? json({ imported, ...(expired > 0 && { expired }) }) : text)
   return EXIT.ok
 }
 
@@ -93,8 +95,16 @@ function recordAt(line: string, place: string): ImportRecord {
   }
 }
 
+/** Shortens the TTL of a record to the time until its `expiresAt`. Null if that time has passed. */
+function withTimeLeft(record: ImportRecord, nowMs: number): ImportRecord | null {
+  const { ttlMs, expiresAtMs } = record
+  if (ttlMs === null || expiresAtMs === null) return record
+  return expiresAtMs <= nowMs ? null : { ...record, ttlMs: Math.min(ttlMs, expiresAtMs - nowMs) }
+}
+
 class BatchWriter {
   written = 0
+  expired = 0
   readonly #store: KeyValueStore
   readonly #options: CommonOptions
   readonly #leases: ImportLeases
@@ -105,7 +115,10 @@ class BatchWriter {
     this.#leases = new ImportLeases(store)
   }
 
-  async write(records: readonly ImportRecord[]): Promise<void> {
+  async write(all: readonly ImportRecord[]): Promise<void> {
+    const records = all.flatMap((record) => withTimeLeft(record, Date.now()) ?? [])
+    this.expired += all.length - records.length
+    if (records.length === 0) return
     const putOf = async (record: ImportRecord) =>
       ({ type: 'put', key: record.key, value: record.value, ...(await this.#leases.expiryOf(record)) }) as const
     const success = await Promise.all(records.map(putOf))
