@@ -64,6 +64,7 @@ async function lastLines(file, count) {
  * @property {string} [program] the balsad to run; default: this checkout's
  * @property {number} [basePort] the first of 2 x size preferred ports; ports in use are replaced by free ones
  * @property {readonly string[]} [flags] additional flags for every balsad
+ * @property {(member: LocalMember) => readonly string[]} [nodeFlags] flags for Node.js itself
  * @property {{ cert: string, key: string, ca: string }} [tls] PEM files for mutual TLS; all members share the certificate
  * @property {boolean} [detached] lets the members outlive this process unless it closes them
  */
@@ -223,7 +224,8 @@ export class LocalCluster {
     if (member.child !== null) throw new Error(`${member.name} is running`)
     await mkdir(this.#options.directory, { recursive: true })
     const log = createWriteStream(member.logFile, { flags: 'a' })
-    const [program = '', ...args] = [...wrapper, process.execPath, member.program, ...this.flags(member)]
+    const nodeFlags = this.#options.nodeFlags?.(member) ?? []
+    const [program = '', ...args] = [...wrapper, process.execPath, ...nodeFlags, member.program, ...this.flags(member)]
     const child = spawn(program, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: this.#options.detached ?? false,

@@ -148,3 +148,33 @@ it('reports a gzipped snapshot as compressed, and ignores a wrong checksum only 
   await expect(readSaved(at('in'))).rejects.toThrow('does not match its own SHA-256')
   expect((await readSaved(at('in'), true)).head.revision).toBe(12)
 })
+
+it("takes the age of the backup from each expiring key, and a restore into Balsa the age of etcd's file too", async () => {
+  const HOUR = 3_600_000
+  const expiring = (key: string, ttlMs: number) => (): Command => ({
+    type: 'put',
+    stamp: null,
+    key: Buffer.from(key),
+    value: ALL.key,
+    ttlMs,
+  })
+  const epoch: Command = { type: 'epoch', clusterVersion: 8, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }
+  const nowMs = Date.now()
+  await backUp([
+    () => epoch,
+    () => ({ type: 'wallClock', term: 1, offsetMs: nowMs - 2 * HOUR }),
+    expiring('code', HOUR),
+    expiring('session', 24 * HOUR),
+  ])
+  expect(await convert()).toMatchObject({ code: 0, out: expect.stringContaining('revision 4, 1 keys') })
+  const machine = await readBack()
+  const sessionHours = (): number => {
+    const lease = machine.query({ type: 'get', key: Buffer.from('session') }).record?.lease ?? 0n
+    return Math.round((machine.query({ type: 'lease', lease, withKeys: false, keysFrom: '' }).lease?.remainingMs ?? 0) / HOUR)
+  }
+  expect(machine.query({ type: 'get', key: Buffer.from('code') }).record).toBeNull()
+  expect(sessionHours()).toBe(22)
+  for (const command of [epoch, { type: 'wallClock', term: 1, offsetMs: nowMs + 5 * HOUR } as const])
+    await machine.apply([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: 0, command: encodeCommand(command) }])
+  expect(sessionHours()).toBe(17)
+})

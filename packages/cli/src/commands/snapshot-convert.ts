@@ -1,6 +1,6 @@
 /** `balsactl snapshot convert`: converts a backup to etcd's format, for `etcdutl snapshot restore`. */
 import { lstat, open, realpath, rename, rm } from 'node:fs/promises'
-import { type AuthState, KvStateMachine } from '@balsa/machine/internal'
+import { type AuthState, endKeysBy, KvStateMachine } from '@balsa/machine/internal'
 import { readSaved, type SavedSnapshot, syncName } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
 import { messageOf } from '@balsa/raft/internal'
@@ -31,7 +31,7 @@ export async function convert(source: string, target: string, flags: ConvertFlag
   const partial = `${target}.part`
   if ((await lstat(target).catch(() => null)) !== null) throw new UsageError(`${target} exists; choose another path`)
   const hashes = flags.passwords === undefined ? new Map<string, Uint8Array>() : await readPasswords(flags.passwords, io)
-  const { head, auth } = await withStatusLine(io, 'converting the snapshot', async (_io, onProgress) => {
+  const { revision, keys, auth } = await withStatusLine(io, 'converting the snapshot', async (_io, onProgress) => {
     const saved = await readSaved(source)
     if (saved.isReplicatedValue === true)
       throw new UsageError(`${source} is a backup of replicate() or of a Replica, which has no keys; only a store can move to etcd`)
@@ -49,7 +49,7 @@ export async function convert(source: string, target: string, flags: ConvertFlag
       await file.sync()
       await rename(partial, target)
       await syncName(target)
-      return { head: saved.head, auth: written }
+      return written
     } finally {
       await file.close()
       await rm(partial, { force: true })
@@ -61,21 +61,19 @@ export async function convert(source: string, target: string, flags: ConvertFlag
       `Warning: etcd cannot check the passwords of ${escapeControl(needPassword.join(', '))}. ` +
         'Convert again with --passwords, or let root set them in etcd if root can log in.\n',
     )
-  const result = { file: target, revision: head.revision, keys: head.keys, needPassword }
+  const result = { file: target, revision, keys, needPassword }
   await io.out(
-    output === 'json'
-      ? json(result)
-      : `${escapeControl(target)}: revision ${head.revision}, ${head.keys} keys, for etcdutl snapshot restore\n`,
+    output === 'json' ? json(result) : `${escapeControl(target)}: revision ${revision}, ${keys} keys, for etcdutl snapshot restore\n`,
   )
   return EXIT.ok
 }
 
-/** Writes the snapshot in etcd's format. Resolves to the users and roles that it contains. */
+/** Writes the snapshot in etcd's format. Resolves to what it contains. */
 function write(
   { saved, hashes, signal, onProgress }: Conversion,
   scratch: string,
   append: (chunk: Uint8Array) => Promise<void>,
-): Promise<AuthState> {
+): Promise<{ readonly revision: number; readonly keys: number; readonly auth: AuthState }> {
   async function* chunks(): AsyncGenerator<Uint8Array> {
     let bytes = 0
     for await (const chunk of saved.chunks(`${scratch}-import.tmp`)) {
@@ -87,6 +85,7 @@ function write(
   return withScratchTables(scratch, async (backend) => {
     const machine = new KvStateMachine({ backend })
     await machine.restore(chunks())
+    await endKeysBy(machine, backend, Date.now())
     const users = new Map(machine.guard.state.users)
     for (const [name, passwordHash] of hashes) {
       const user = users.get(name)
@@ -95,7 +94,7 @@ function write(
     }
     const auth = { ...machine.guard.state, users }
     await append(await writeEtcdSnapshot(backend, scratch, { auth, signal, onProgress, write: append }))
-    return auth
+    return { revision: machine.revision, keys: machine.query({ type: 'stats' }).keys, auth }
   })
 }
 

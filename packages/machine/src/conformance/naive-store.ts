@@ -1,11 +1,11 @@
-import { type Command, isWrite, putsOf, type KeyWriteCommand, refusalOf, type WriteCommand } from '../model/command.js'
+import { type Command, isClockReading, isWrite, putsOf, type KeyWriteCommand, refusalOf, type WriteCommand } from '../model/command.js'
 import { LEASE_GRACE_MS, MAX_VALUE_BYTES } from '../model/limits.js'
 import type { Compare, Txn, TxnOperation } from '../model/txn.js'
 import type { KeyRange, RangeRequest } from '../model/key-range.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
 import { isKeyLease, keyLeaseId, queueKey } from '../model/lease-ids.js'
 import type { Epoch } from '../mvcc/cluster-state.js'
-import { type KeyClock, withReading } from '../mvcc/key-clock.js'
+import { type DowntimeClock, withOldReading } from '../mvcc/legacy/downtime-clock.js'
 import { hasRule } from '@balsa/raft/internal'
 
 export interface NaiveRecord extends KeyMetadata {
@@ -36,6 +36,8 @@ interface NaiveLease {
   readonly deadlineMs: number
   /** If true, time that the cluster spent stopped is subtracted from the deadline. */
   readonly countsDowntime?: boolean
+  /** From cluster version 8, the two times of which `deadlineMs` is the earlier, and the time at which the store looks at the lease. */
+  readonly ends?: { readonly runningMs: number; readonly wallMs: number; readonly listedMs: number }
 }
 
 type Records = Readonly<Record<string, NaiveRecord>>
@@ -67,7 +69,9 @@ export class NaiveStore {
   clusterVersion = 4
   /** The lease that decides whether a deleted key counts as expired, by create revision and key. 0n if it never does. */
   lastLeases = new Map<string, bigint>()
-  #keyClock: KeyClock | undefined
+  #keyClock: DowntimeClock | undefined
+  /** The last reading at cluster version 8. */
+  #wall: { readonly epoch: number; readonly offsetMs: number } | null = null
   #drawn = 0
   #replaced: bigint[] = []
 
@@ -77,7 +81,7 @@ export class NaiveStore {
     if (command.type === 'openSession') return this.#open(index, command.ttlMs, command.clientNonce.join())
     if (command.type === 'advance' || command.type === 'space' || command.type === 'alarm' || command.type === 'auth')
       return { type: 'advanced' }
-    if (command.type === 'epoch' || command.type === 'clock') return { type: 'advanced' }
+    if (command.type === 'epoch' || isClockReading(command)) return { type: 'advanced' }
     if (command.type === 'putSeries') {
       const results = putsOf(command).map((put) => this.#writeOnce(put, index))
       return { type: 'series', revision: this.revision, results }
@@ -109,32 +113,60 @@ export class NaiveStore {
     this.timeMs = Math.max(this.timeMs, timeMs)
     this.sessions = this.sessions.filter((session) => this.timeMs - session.lastActiveMs <= session.ttlMs)
     if (command.type === 'epoch' && command.restarted) this.restartedAtMs = timeMs
-    if (command.type === 'clock') this.#setClock(command.term, command.wallMs)
+    if (isClockReading(command) && this.epoch?.term === command.term) {
+      const hasWallDeadlines = hasRule(this.clusterVersion, 'wallDeadlines')
+      if (command.type === 'clock' && !hasWallDeadlines) this.#setOldClock(this.epoch.number, command.wallMs)
+      if (command.type === 'wallClock' && hasWallDeadlines) this.#setWallClock(this.epoch.number, command.offsetMs)
+    }
     for (const lease of this.overdue().slice(0, 16)) this.#expire(lease)
     for (const id of this.epoch === null ? [] : this.#leasesNamedBy(command))
-      for (const lease of this.overdue().filter((each) => each.id === id)) this.#expire(lease)
+      for (const lease of this.overdue().filter((each) => each.id === id && this.living(id) === undefined)) this.#expire(lease)
   }
 
+  /** The leases that have ended, and those that a jump of the wall clock may have ended. */
   overdue(): NaiveLease[] {
+    const listedMs = (lease: NaiveLease): number => lease.ends?.listedMs ?? lease.deadlineMs
     const unsigned = (id: bigint): bigint => BigInt.asUintN(64, id)
     return this.leases
-      .filter((lease) => this.timeMs > lease.deadlineMs)
-      .sort((a, b) => a.deadlineMs - b.deadlineMs || (unsigned(a.id) < unsigned(b.id) ? -1 : 1))
+      .filter((lease) => this.timeMs > listedMs(lease))
+      .sort((a, b) => listedMs(a) - listedMs(b) || (unsigned(a.id) < unsigned(b.id) ? -1 : 1))
       .sort((a, b) => Number(a.countsDowntime === true) - Number(b.countsDowntime === true))
   }
 
-  #setClock(term: number, wallMs: number): void {
-    if (this.epoch?.term !== term) return
-    const isFirst = this.#keyClock?.epoch !== this.epoch.number
+  #setOldClock(epoch: number, wallMs: number): void {
+    if (this.#countDowntime(epoch, wallMs)) this.#catchUp()
+  }
+
+  /** Takes a reading by the rule of cluster versions 3 to 7. Returns whether it is the first of its epoch. */
+  #countDowntime(epoch: number, wallMs: number): boolean {
+    const isFirst = this.#keyClock?.epoch !== epoch
     const before = this.#keyClock?.downtimeMs ?? 0
-    this.#keyClock = withReading(this.#keyClock, this.epoch.number, wallMs, this.timeMs, this.clusterVersion)
-    if (!isFirst) return
+    this.#keyClock = withOldReading(this.#keyClock, epoch, wallMs, this.timeMs, this.clusterVersion)
+    if (!isFirst) return false
     const downMs = this.#keyClock.downtimeMs - before
     this.leases = this.leases.map((lease) =>
       lease.countsDowntime === true
         ? { ...lease, deadlineMs: lease.deadlineMs - downMs }
         : { ...lease, countsDowntime: isKeyLease(lease.id) },
     )
+    return true
+  }
+
+  #setWallClock(epoch: number, offsetMs: number): void {
+    if (this.#wall === null) this.#countDowntime(epoch, this.timeMs + offsetMs)
+    const jumpMs = offsetMs - (this.#wall?.offsetMs ?? offsetMs)
+    if (jumpMs < 0) for (const lease of this.overdue()) this.#expire(lease)
+    this.#wall = { epoch, offsetMs }
+    this.leases = this.leases.map((lease) => {
+      if (lease.ends === undefined) return isKeyLease(lease.id) ? this.#leaseUntil(lease.id, lease.ttlMs, lease.deadlineMs) : lease
+      const { runningMs, wallMs, listedMs } = lease.ends
+      const ends = { runningMs, wallMs, listedMs: listedMs - Math.max(0, jumpMs) }
+      return { ...lease, deadlineMs: Math.min(runningMs, wallMs - offsetMs), ends }
+    })
+    this.#catchUp()
+  }
+
+  #catchUp(): void {
     if (this.leases.some(({ id }) => isKeyLease(id))) for (const lease of this.overdue()) this.#expire(lease)
   }
 
@@ -290,12 +322,23 @@ export class NaiveStore {
   }
 
   #setLease(id: bigint, ttlMs: number): void {
-    const countsDowntime = isKeyLease(id) && this.epoch !== null && this.#keyClock?.epoch === this.epoch.number
-    this.leases = [...this.leases.filter((lease) => lease.id !== id), { id, ttlMs, deadlineMs: this.timeMs + ttlMs, countsDowntime }]
+    this.leases = [...this.leases.filter((lease) => lease.id !== id), this.#leaseUntil(id, ttlMs, this.timeMs + ttlMs)]
+  }
+
+  #leaseUntil(id: bigint, ttlMs: number, deadlineMs: number): NaiveLease {
+    const countsDowntime = isKeyLease(id) && this.epoch !== null && (this.#wall ?? this.#keyClock)?.epoch === this.epoch.number
+    if (!countsDowntime || this.#wall === null) return { id, ttlMs, deadlineMs, countsDowntime }
+    const ends = { runningMs: deadlineMs, wallMs: deadlineMs + this.#wall.offsetMs, listedMs: deadlineMs }
+    return { id, ttlMs, deadlineMs, countsDowntime, ends }
   }
 
   /** Deletes an overdue lease, or extends it by a grace period if it was still live when the cluster restarted. */
   #expire(lease: NaiveLease): void {
+    if (lease.ends !== undefined && this.timeMs <= lease.deadlineMs) {
+      const listedAgain = { ...lease, ends: { ...lease.ends, listedMs: lease.deadlineMs } }
+      this.leases = this.leases.map((each) => (each === lease ? listedAgain : each))
+      return
+    }
     const deadlineMs = this.restartedAtMs + Math.min(lease.ttlMs, LEASE_GRACE_MS)
     if (isKeyLease(lease.id) || lease.deadlineMs < this.restartedAtMs || this.timeMs > deadlineMs) this.#endLease(lease)
     else this.leases = this.leases.map((each) => (each === lease ? { ...lease, deadlineMs } : each))

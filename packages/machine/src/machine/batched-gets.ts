@@ -3,7 +3,7 @@ import type { ByteString } from '../backend/byte-string.js'
 import type { GetsAnswer, GetsOutcome, GetsQuery } from '../model/kv-queries.js'
 import { isKeyLease } from '../model/lease-ids.js'
 import { MAX_PAGE_BYTES } from '../model/limits.js'
-import { downtimeOf } from '../mvcc/cluster-state.js'
+import { wallOffsetOf } from '../mvcc/cluster-state.js'
 import type { KeyChanges } from '../mvcc/key-changes.js'
 import { dueMs, leaseOf } from '../mvcc/leases.js'
 import type { MvccStore } from '../mvcc/mvcc-store.js'
@@ -12,7 +12,7 @@ import type { StepTimer } from '../scheduling/step-timer.js'
 export class BatchedGets {
   readonly #changes: KeyChanges
   readonly #timer: StepTimer
-  #downtimeMs = 0
+  #wallOffsetMs: number | null = null
   #version = 0
 
   constructor(changes: KeyChanges, timer: StepTimer) {
@@ -23,9 +23,10 @@ export class BatchedGets {
   /** `timeMs` is the cluster time of the last command, and `idleMs` the local time that has passed since. */
   answer(store: MvccStore, { gets, time }: GetsQuery, timeMs: number, idleMs: number): GetsAnswer {
     const { cluster } = store.counters
-    // Downtime and the rules of a new version can hide a key without a write to it.
-    if (downtimeOf(cluster) !== this.#downtimeMs || cluster.version !== this.#version) this.#changes.allChanged()
-    this.#downtimeMs = downtimeOf(cluster)
+    // A reading of the wall clock and the rules of a new version can move a key's end without a write to it.
+    const wallOffsetMs = wallOffsetOf(cluster)
+    if (wallOffsetMs !== this.#wallOffsetMs || cluster.version !== this.#version) this.#changes.allChanged()
+    this.#wallOffsetMs = wallOffsetMs
     this.#version = cluster.version
     const latestMs = time?.isBehind?.() === true ? Number.POSITIVE_INFINITY : Math.max(timeMs, time?.startMs ?? 0)
     let bytes = 0

@@ -36,6 +36,7 @@ export class CommandExecutor {
       }
       case 'epoch':
       case 'clock':
+      case 'wallClock':
         return { type: 'advanced' }
       case 'auth':
         return this.#guard.change(command.change)

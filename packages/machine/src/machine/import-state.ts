@@ -6,9 +6,10 @@ import { MAX_AUTH_BYTES } from '../auth/guard.js'
 import type { Backend, WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
 import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, LARGE_REQUEST_BYTES } from '../model/limits.js'
+import { isKeyLease } from '../model/lease-ids.js'
 import { newCounters, writeCounters } from '../mvcc/counters.js'
 import { HistoryEnd } from '../mvcc/history.js'
-import { setLease } from '../mvcc/leases.js'
+import { KEY_TIME, setLease } from '../mvcc/leases.js'
 import type { KeyRecord } from '../model/key-record.js'
 import { VersionWriter } from '../mvcc/writer.js'
 import { SessionTable } from './sessions.js'
@@ -23,12 +24,18 @@ export interface ImportedChange {
   readonly record: Omit<KeyRecord, 'modRevision'> | null
 }
 
+export interface ImportedLease {
+  readonly id: bigint
+  readonly ttlMs: number
+  /** For the lease of an expiring key, the Unix time at which it ends, if that is known. Any other lease starts with its full TTL. */
+  readonly endsAtMs: number | null
+}
+
 export interface ImportedState {
   /** In revision order: at least the version of each key at `compactedRevision`, and all later changes. */
   readonly changes: Iterable<ImportedChange>
   readonly compactedRevision: number
-  /** Each imported lease starts with its full TTL. */
-  readonly leases: Iterable<{ readonly id: bigint; readonly ttlMs: number }>
+  readonly leases: Iterable<ImportedLease>
   readonly auth: AuthState
 }
 
@@ -48,8 +55,18 @@ export async function* importState(state: ImportedState, scratch: Backend): Asyn
   const keys = new KeyImport(scratch, state.compactedRevision)
   for (const changes of byRevision(state.changes)) await write((batch) => keys.add(batch, changes))
   keys.requireComplete()
-  for (const { id, ttlMs } of state.leases) await write((batch) => setLease(batch, id, Math.min(ttlMs, MAX_LEASE_TTL_MS), 0))
-  await write((batch) => keys.finish(batch))
+  // The wall time at which the state was saved, to within the rounding of a TTL. The first leader counts the time since as downtime.
+  let savedAtMs: number | null = null
+  for (const { id, ttlMs: wantedMs, endsAtMs } of state.leases) {
+    const ttlMs = Math.min(wantedMs, MAX_LEASE_TTL_MS)
+    let deadlineMs = ttlMs
+    if (endsAtMs !== null && isKeyLease(id)) {
+      savedAtMs ??= endsAtMs - ttlMs
+      deadlineMs = KEY_TIME + Math.min(MAX_LEASE_TTL_MS, Math.max(0, endsAtMs - savedAtMs))
+    }
+    await write((batch) => setLease(batch, { id, ttlMs, deadlineMs }))
+  }
+  await write((batch) => keys.finish(batch, savedAtMs))
   await write((batch) => writeAuth(batch, state.auth))
   yield* encodeSnapshot({ appliedIndex: 1, stateHash: keys.hash, tables: scratch.snapshot(), sessions: new SessionTable().cut() })
 }
@@ -115,9 +132,11 @@ class KeyImport {
     })
   }
 
-  finish(batch: WriteBatch): void {
+  finish(batch: WriteBatch, savedAtMs: number | null): void {
     const { revision, compactedRevision } = this.#counters
-    writeCluster(batch, { ...INITIAL_CLUSTER, version: 2 })
+    // Use the old clock, because the state may be restored at cluster version 7.
+    const clock = savedAtMs === null ? {} : { oldClock: { epoch: 0, downtimeMs: 0, offsetMs: savedAtMs, previousOffsetMs: savedAtMs } }
+    writeCluster(batch, { ...INITIAL_CLUSTER, version: 2, ...clock })
     writeCounters(batch, {
       ...this.#counters,
       revision: Math.max(revision, compactedRevision),

@@ -1,5 +1,6 @@
 import { SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
+import { MAX_CLUSTER_VERSION } from '../model/cluster-version.js'
 import { PLAIN_RANGE } from '../model/key-range.js'
 import { DrivenMachine, epoch, machineAfter, put } from './driven-machine.test-support.js'
 import { type RebaseOptions, rebaseSnapshot, recoveryCommands } from './rebase.js'
@@ -35,7 +36,7 @@ it.each([restored, recovered])('bumps the revision and marks it compacted: %o', 
 it('starts a restored cluster at the latest version unless one is given, identically on every member', async () => {
   const old = machineAfter(put('a'))
   const [a, b] = [await restored(old, {}), await restored(old, {})]
-  expect([a.clusterVersion, a.epoch, a.stateHash]).toEqual([7, b.epoch, b.stateHash])
+  expect([a.clusterVersion, a.epoch, a.stateHash]).toEqual([MAX_CLUSTER_VERSION, b.epoch, b.stateHash])
   expect((await restored(old, { bumpRevision: 1 })).stateHash).not.toBe(a.stateHash)
   expect((await restored(old, { clusterVersion: 1 })).clusterVersion).toBe(1)
   await expect(restored(a, { clusterVersion: 1 })).rejects.toMatchObject({ code: 'NEWER_VERSION' })

@@ -1,6 +1,8 @@
 import { ManualClock, SeededRandom } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { MAX_CLUSTER_VERSION } from '../model/cluster-version.js'
+import type { Command } from '../model/command.js'
 import { decodeCommand } from '../model/command.js'
 import { type AgeSpan, isSpanOver, revisionAt, withSpan } from '../mvcc/revision-ages.js'
 import { DrivenMachine, epoch, put } from './driven-machine.test-support.js'
@@ -55,7 +57,11 @@ class Node {
   #start(early: readonly ReturnType<typeof put>[]): void {
     const { clock, machine } = this
     const { term } = machine
-    machine.run(epoch(term, { clusterVersion: this.#clusterVersion }), ...early, { type: 'clock', term, wallMs: 1e12 + clock.now() })
+    const wallMs = 1e12 + clock.now()
+    const reading: Command = hasRule(this.#clusterVersion, 'wallDeadlines')
+      ? { type: 'wallClock', term, offsetMs: wallMs - machine.nowMs }
+      : { type: 'clock', term, wallMs }
+    machine.run(epoch(term, { clusterVersion: this.#clusterVersion }), ...early, reading)
     const retention = { autoCompaction: this.#setting, hasAutoCompaction: this.#setting !== null }
     this.#duty = new LeaderDuty({ clock, machine, random: new SeededRandom(1), peerVersions: () => [null], ...retention })
     // The epoch above stands for this command. Without the call, the duty would begin a second one.

@@ -6,9 +6,11 @@ import { allOf } from '../backend/all-of.js'
 import type { Backend, TableReader } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
+import { wallOffsetOf } from '../mvcc/cluster-state.js'
+import type { ImportedLease } from './import-state.js'
 import { type Counters, readCounters } from '../mvcc/counters.js'
 import { HistoryBlock } from '../mvcc/history-block.js'
-import { decodeLease, dueMs, type StoredLease } from '../mvcc/leases.js'
+import { decodeLease, dueMs } from '../mvcc/leases.js'
 import { VersionReader } from '../mvcc/reader.js'
 import { decodeRecord } from '../mvcc/record.js'
 import type { KeyRecord } from '../model/key-record.js'
@@ -70,13 +72,16 @@ export class StateExport {
       yield { revision: event.revision, key: event.name, record: reader.writtenBy(event) }
   }
 
-  /** Yields the leases by unsigned id. An import restarts each TTL, so the lease of an expiring key gets its remaining time as its TTL. */
-  *leases(): Generator<StoredLease> {
+  /** Yields the leases by unsigned id. etcd restarts each TTL, so the lease of an expiring key gets its remaining time as its TTL. */
+  *leases(): Generator<ImportedLease> {
     const timeMs = storedTimeMs(this.#tables) ?? 0
+    const offsetMs = wallOffsetOf(this.counters.cluster)
     for (const { key, value } of allOf(this.#tables, 'leases', PAGE_ENTRIES)) {
       const lease = decodeLease(leaseAt(key, 0), value)
-      const remainingMs = Math.max(0, dueMs(lease, this.counters.cluster) - timeMs)
-      yield isKeyLease(lease.id) ? { ...lease, ttlMs: Math.min(lease.ttlMs, remainingMs) } : lease
+      const { id, ttlMs } = lease
+      const endMs = dueMs(lease, this.counters.cluster)
+      const endsAtMs = offsetMs === null ? null : endMs + offsetMs
+      yield isKeyLease(id) ? { id, ttlMs: Math.min(ttlMs, Math.max(0, endMs - timeMs)), endsAtMs } : { id, ttlMs, endsAtMs: null }
     }
   }
 

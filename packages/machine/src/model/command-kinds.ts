@@ -300,6 +300,16 @@ const KINDS: Kinds = {
       return { type: 'putSeries', stamp: { ...stamp, isOrdered: true }, puts }
     },
   },
+  wallClock: {
+    number: 27,
+    version: RULE_VERSIONS.wallDeadlines,
+    isStamped: false,
+    write(writer, { term, offsetMs }) {
+      writer.varint(term)
+      writeSigned(writer, offsetMs)
+    },
+    read: (reader) => ({ type: 'wallClock', term: reader.varint('term'), offsetMs: readSigned(reader, 'offsetMs') }),
+  },
 }
 
 export function kindOf(command: Command): CommandKind {

@@ -36,6 +36,7 @@ export const COMMAND_TRAITS: { readonly [Type in Command['type']]: CommandTraits
   space: { isWrite: false, addsData: false, changesState: false, isInternal: true },
   epoch: { isWrite: false, addsData: false, changesState: false, isInternal: true },
   clock: { isWrite: false, addsData: false, changesState: false, isInternal: true },
+  wallClock: { isWrite: false, addsData: false, changesState: false, isInternal: true },
 }
 
 /** Whether an operation of a transaction adds data. */

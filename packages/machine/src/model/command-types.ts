@@ -165,13 +165,21 @@ interface AcquireCommand extends Write {
   readonly lease: bigint
 }
 
-/** Logs the wall-clock time of the leader of `term` (mvcc/key-clock.ts). Ignored in any other term, and never accepted from a client. */
+/** Logs wall time minus cluster time in `term` (mvcc/key-clock.ts). Ignored in any other term, and never accepted from a client. */
+interface WallClockCommand {
+  readonly type: 'wallClock'
+  readonly term: number
+  readonly offsetMs: number
+}
+
+/** Takes the place of `wallClock` up to cluster version 7, and is ignored from version 8 on. */
 interface ClockCommand {
   readonly type: 'clock'
   readonly term: number
   readonly wallMs: number
 }
 
+export type ClockReading = WallClockCommand | ClockCommand
 export type KeyWriteCommand = PutCommand | DeleteCommand | CompareAndPutCommand
 /** The commands that can carry a stamp. */
 export type WriteCommand =
@@ -194,7 +202,7 @@ export type Command = (
   | AlarmCommand
   | AuthCommand
   | EpochCommand
-  | ClockCommand
+  | ClockReading
 ) & {
   /** The user that the receiving member authenticated, or '' for the members themselves. Checked only while authentication is enabled. */
   readonly user?: string

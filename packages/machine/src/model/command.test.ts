@@ -91,6 +91,7 @@ const FIELDS: FieldsOf<Command> = {
   auth: fc.record({ change: fc.oneof(...authChanges) }),
   epoch: fc.record({ clusterVersion: natural, id: natural, maxHistoryBytes: natural, restarted: fc.boolean() }),
   clock: fc.record({ term: natural, wallMs: natural }),
+  wallClock: fc.record({ term: natural, offsetMs: fc.maxSafeInteger() }),
 }
 
 const TYPES = Object.keys(FIELDS) as Command['type'][]

@@ -14,7 +14,7 @@ import { type AppliedCommand, BalsaError } from '@balsa/raft'
 import { ByteReader, ByteWriter, messageOf, RULE_VERSIONS } from '@balsa/raft/internal'
 import { type CommandKind, kindNumbered, kindOf, Wrapper } from './command-kinds.js'
 import { COMMAND_TRAITS } from './command-traits.js'
-import type { Command, KeyWriteCommand, PutSeriesCommand, WriteCommand, WriteStamp } from './command-types.js'
+import type { ClockReading, Command, KeyWriteCommand, PutSeriesCommand, WriteCommand, WriteStamp } from './command-types.js'
 import { needsWrapper, readStamp, readWrapper, versionOfStamp, writeStamp, writeWrapper } from './stamp-codec.js'
 import { keyRefusal, type Refusal, sizeRefusal, ttlRefusal, txnRefusal, txnBytes } from './txn.js'
 import { MAX_CLUSTER_VERSION, MIN_CLUSTER_VERSION, newerVersion, requireSupported } from './cluster-version.js'
@@ -26,6 +26,9 @@ const FORMAT_BASE = 8
 
 /** Whether the command is a single write. */
 export const isWrite = (command: Command): command is WriteCommand => COMMAND_TRAITS[command.type].isWrite
+
+export const isClockReading = (command: Command | null): command is ClockReading =>
+  command?.type === 'wallClock' || command?.type === 'clock'
 
 /** Returns the puts of a series, as the commands that they would be alone. */
 export const putsOf = ({ stamp, puts }: PutSeriesCommand): WriteCommand[] =>

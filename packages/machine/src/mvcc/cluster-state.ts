@@ -4,7 +4,8 @@
  *     varint version | varint maxHistoryBytes | varint restartedAtMs + 1 (0 = never) | varint epochs |
  *     per epoch, oldest first: varint number | varint id | varint term | varint revision |
  *     from cluster version 6: the age of the revisions (revision-ages.ts) |
- *     after the first clock command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
+ *     from cluster version 8: u8 present | [the clock of expiring keys (key-clock.ts)] |
+ *     after the first `clock` command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
  */
 import { BalsaError } from '@balsa/raft'
 import { ByteReader, ByteWriter, hasRule } from '@balsa/raft/internal'
@@ -12,6 +13,7 @@ import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { MIN_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'
 import { type KeyClock, readKeyClock, writeKeyClock } from './key-clock.js'
+import { type DowntimeClock, readDowntimeClock, writeDowntimeClock } from './legacy/downtime-clock.js'
 import { type AgeSpan, readAgeSpans, writeAgeSpans } from './revision-ages.js'
 
 /**
@@ -34,17 +36,29 @@ export interface ClusterState {
   readonly restartedAtMs: number | null
   /** The most recent epochs, oldest first. */
   readonly epochs: readonly Epoch[]
-  /** Tracks downtime for expiring keys. Absent until a leader has logged the wall-clock time. */
+  /** The clock of expiring keys. Absent until a leader has logged the wall time at cluster version 8. */
   readonly keyClock?: KeyClock
+  /** The clock of earlier versions, if a leader has logged the wall time at one of them. */
+  readonly oldClock?: DowntimeClock
   /** When the revisions were written. No command's result depends on it. Before cluster version 6 each member has its own, in memory. */
   readonly ages?: readonly AgeSpan[]
 }
 
-export const downtimeOf = ({ keyClock }: ClusterState): number => keyClock?.downtimeMs ?? 0
+/** The time that cluster time has missed, which counts toward the age of the history. */
+export const downtimeOf = ({ keyClock, oldClock }: ClusterState): number => (keyClock ?? oldClock)?.downtimeMs ?? 0
 
-/** Whether the clock for expiring keys already includes the downtime before the current epoch. If not, that clock may still jump ahead. */
-export const isKeyClockSet = ({ keyClock, epochs }: ClusterState): boolean =>
-  keyClock !== undefined && keyClock.epoch === epochs.at(-1)?.number
+/** How far the time in which the index lists expiring keys is ahead of cluster time. */
+export const shiftOf = ({ keyClock, oldClock }: ClusterState): number => keyClock?.shiftMs ?? oldClock?.downtimeMs ?? 0
+
+/** Wall time minus cluster time, as last logged. Null before the first reading. */
+export const wallOffsetOf = ({ keyClock, oldClock }: ClusterState): number | null =>
+  keyClock?.offsetMs ?? (oldClock === undefined ? null : oldClock.downtimeMs + oldClock.offsetMs)
+
+/** Whether the wall time has been logged in the current epoch. If not, it lacks the downtime before that epoch. */
+export function isKeyClockSet({ keyClock, oldClock, epochs }: ClusterState): boolean {
+  const clock = keyClock ?? oldClock
+  return clock !== undefined && clock.epoch === epochs.at(-1)?.number
+}
 
 /** The newest epoch and the highest revision that a client has seen. */
 export interface HistoryPosition {
@@ -86,12 +100,22 @@ export function checkHistory({ epochs }: ClusterState, revision: number, seen: H
   return seen.revision <= revision ? 'same' : 'ahead'
 }
 
-export function encodeCluster({ version, maxHistoryBytes, restartedAtMs, epochs, keyClock, ages = [] }: ClusterState): Uint8Array {
+export function encodeCluster({
+  version,
+  maxHistoryBytes,
+  restartedAtMs,
+  epochs,
+  keyClock,
+  oldClock,
+  ages = [],
+}: ClusterState): Uint8Array {
   const writer = new ByteWriter(256)
   for (const field of [version, maxHistoryBytes, (restartedAtMs ?? -1) + 1, epochs.length]) writer.varint(field)
   for (const { number, id, term, revision } of epochs) for (const field of [number, id, term, revision]) writer.varint(field)
   if (hasRule(version, 'revisionAges')) writeAgeSpans(writer, ages)
+  if (hasRule(version, 'wallDeadlines')) writer.boolean(keyClock !== undefined)
   if (keyClock !== undefined) writeKeyClock(writer, keyClock)
+  if (oldClock !== undefined) writeDowntimeClock(writer, oldClock)
   return writer.take()
 }
 
@@ -109,7 +133,8 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
     revision: reader.varint('revision'),
   }))
   const ages = hasRule(version, 'revisionAges') ? readAgeSpans(reader) : []
-  const clock = reader.remaining > 0 ? { keyClock: readKeyClock(reader) } : {}
+  const clock = hasRule(version, 'wallDeadlines') && reader.boolean('has clock') ? { keyClock: readKeyClock(reader) } : {}
+  const oldClock = reader.remaining > 0 ? { oldClock: readDowntimeClock(reader) } : {}
   reader.end()
   return {
     version,
@@ -118,6 +143,7 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
     epochs,
     ...(ages.length > 0 && { ages }),
     ...clock,
+    ...oldClock,
   }
 }
 

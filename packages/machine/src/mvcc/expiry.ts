@@ -1,6 +1,6 @@
 /**
  * A key has expired once the log's time has passed its deadline. It is deleted later, in the background, and until then every read, count
- * and condition skips it. The log's time is committed and never goes back, so an expired key cannot reappear.
+ * and condition skips it. The log's time is committed, and key-clock.ts sees to it that an expired key cannot reappear.
  *
  * A read at an earlier revision skips the key too. Otherwise the later pages of a list would show what the first page hid. A key that
  * was deleted before its deadline never expires, so such a read shows it.
@@ -9,7 +9,7 @@ import { hasRule } from '@balsa/raft/internal'
 import type { TableReader } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { isKeyLease } from '../model/lease-ids.js'
-import { type ClusterState, downtimeOf } from './cluster-state.js'
+import { type ClusterState, shiftOf } from './cluster-state.js'
 import { dueMs, hasKeyLeases, keysOfLease, leaseOf, leasesDue, livingLease } from './leases.js'
 import { decodeHead } from './record.js'
 import type { KeyEntry } from '../model/key-record.js'
@@ -86,16 +86,19 @@ export class Expiry {
   /** Whether a key in the ranges may expire between now and `laterMs`. False positives are possible. */
   expiresIn(ranges: readonly Bounds[], laterMs: number): boolean {
     if (ranges.length === 0 || !this.hasExpiringKeys) return false
-    const leases = this.#leasesDue(this.#timeMs, laterMs, MAX_CHECKED)
+    // From cluster version 8, a lease that is listed as overdue may still have time left.
+    const fromMs = this.#cluster.keyClock === undefined ? this.#timeMs : Number.NEGATIVE_INFINITY
+    const endsInTime = (id: bigint): boolean => this.endsBy(id, laterMs)
+    const leases = this.#leasesDue(fromMs, laterMs, MAX_CHECKED)
     const isCovered = (key: ByteString): boolean => ranges.some(({ from, to }) => key >= from && (to === null || key < to))
     const hasCoveredKey = (id: bigint): boolean => {
       const keys = keysOfLease(this.#tables, id, '', MAX_CHECKED)
       return keys.length === MAX_CHECKED || keys.some(isCovered)
     }
-    return leases.length === MAX_CHECKED || leases.filter(isKeyLease).some(hasCoveredKey)
+    return leases.length === MAX_CHECKED || leases.filter(endsInTime).some(hasCoveredKey)
   }
 
   #leasesDue(fromMs: number, toMs: number, limit: number): bigint[] {
-    return leasesDue(this.#tables, fromMs, toMs, limit, downtimeOf(this.#cluster))
+    return leasesDue(this.#tables, fromMs, toMs, limit, shiftOf(this.#cluster))
   }
 }

@@ -1,67 +1,82 @@
 /**
- * The clock for expiring keys. "Key time" is cluster time plus the downtime during which cluster time stood still. Each leader logs a
- * reading of the wall clock. If the wall clock has advanced more than key time since the last reading, the difference counts as downtime.
+ * The clock of expiring keys, from cluster version 8. A key ends at the earlier of two deadlines: its TTL of running time, which is
+ * cluster time, and the wall time of its write plus its TTL. Wall time is cluster time plus an offset, which a leader logs when its epoch
+ * begins and whenever the majority's clocks jump.
  *
- * Key time never goes back, and only the first reading of an epoch moves it. A later reading means that the wall clock was set while the
- * leader's monotonic clock was running, so no time is missing.
+ * A key's deadline is two numbers that never change, so a jump rewrites no key. Two rules follow from that:
+ *
+ * - An index cannot keep keys in the order of their ends, so it lists each at a time that is not later. A forward jump moves all listed
+ *   times ahead, through `shiftMs`. A key that is still live at its listed time is listed again.
+ * - A backward jump would bring back a key that has ended but is not deleted yet. It therefore takes effect only when there is none.
+ *
+ *     varint epoch number | signed offsetMs | varint shiftMs | varint downtimeMs | signed peakOffsetMs
  */
-import { type ByteReader, type ByteWriter, hasRule } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import { readSigned, writeSigned } from '../model/txn-codec.js'
 
 export interface KeyClock {
   /** The number of the epoch of the last reading. */
   readonly epoch: number
-  readonly downtimeMs: number
-  /** Wall time minus key time. */
+  /** Wall time minus cluster time. */
   readonly offsetMs: number
-  /** The offset before the wall clock was last set. If the clock returns to it, say after a boot in 1970, that jump is not downtime. */
-  readonly previousOffsetMs: number
+  /** The time of the index of deadlines, minus cluster time. It never falls. */
+  readonly shiftMs: number
+  /** The time that cluster time has missed, for the age of the history. In doubt history is kept, so only a new `peakOffsetMs` adds to it. */
+  readonly downtimeMs: number
+  readonly peakOffsetMs: number
 }
 
-/** Differences between wall clocks up to this size count as skew, not as a change of the clock. */
-export const MAX_CLOCK_SKEW_MS = 5000
-/** Caps the downtime, so that deadlines stay safe integers whatever the clocks report. */
-const MAX_DOWNTIME_MS = 2 ** 50
+/** A key has ended once either time is past. */
+export interface KeyDeadline {
+  /** In cluster time. */
+  readonly runningMs: number
+  /** In Unix time. */
+  readonly wallMs: number
+}
 
-/** A longer jump may be the end of a clock that had lost its date, as after a boot in 1970. */
-const LONGEST_OUTAGE_MS = 365 * 86_400_000
+/** Keeps sums of times safe integers, whatever the clocks report. */
+const MAX_SUM_MS = 2 ** 51
 
-const mayBeOutage = (jumpMs: number): boolean => jumpMs >= -MAX_CLOCK_SKEW_MS && jumpMs <= LONGEST_OUTAGE_MS
+export const deadlineAt = (runningMs: number, { offsetMs }: KeyClock): KeyDeadline => ({ runningMs, wallMs: runningMs + offsetMs })
+
+/** The cluster time after which the key ends, unless the wall clock jumps. */
+export const endOf = ({ runningMs, wallMs }: KeyDeadline, { offsetMs }: KeyClock): number => Math.min(runningMs, wallMs - offsetMs)
+
+export const firstKeyClock = (epoch: number, offsetMs: number, downtimeMs: number, shiftMs: number): KeyClock => ({
+  epoch,
+  offsetMs,
+  shiftMs: Math.min(MAX_SUM_MS, shiftMs),
+  downtimeMs,
+  peakOffsetMs: offsetMs,
+})
 
 /**
- * Whether the wall clock has returned to its previous offset, given how far it is ahead of each. Nothing tells such a return from an outage
- * of the same length, and in doubt a key must expire. So the previous offset counts only where the current one explains nothing.
+ * Returns the clock after a reading. `listedForMs` is the time after which every listed key is due. The index need not move further than
+ * that, so a machine that boots in 1970 every day does not use up its range.
  */
-function isReturn(sinceCurrentMs: number, sincePreviousMs: number, version: number): boolean {
-  if (!hasRule(version, 'downtimeInDoubt')) return Math.abs(sincePreviousMs) < Math.abs(sinceCurrentMs)
-  return !mayBeOutage(sinceCurrentMs) && mayBeOutage(sincePreviousMs)
-}
-
-/** Returns the clock after a wall-clock reading `wallMs`, which was taken at cluster time `timeMs` and cluster version `version`. */
-export function withReading(clock: KeyClock | undefined, epoch: number, wallMs: number, timeMs: number, version: number): KeyClock {
-  const offsetMs = wallMs - timeMs - (clock?.downtimeMs ?? 0)
-  if (clock === undefined) return { epoch, downtimeMs: 0, offsetMs, previousOffsetMs: offsetMs }
-  const hasReturned = isReturn(offsetMs - clock.offsetMs, offsetMs - clock.previousOffsetMs, version)
-  const [nearMs, farMs] = hasReturned ? [clock.previousOffsetMs, clock.offsetMs] : [clock.offsetMs, clock.previousOffsetMs]
-  const aheadMs = offsetMs - nearMs
-  if (epoch === clock.epoch || aheadMs < -MAX_CLOCK_SKEW_MS) {
-    const previousOffsetMs = Math.abs(aheadMs) > MAX_CLOCK_SKEW_MS ? nearMs : farMs + aheadMs
-    return { ...clock, epoch, offsetMs, previousOffsetMs }
+export function withReading(clock: KeyClock, epoch: number, offsetMs: number, listedForMs: number): KeyClock {
+  const peakOffsetMs = Math.max(clock.peakOffsetMs, offsetMs)
+  return {
+    epoch,
+    offsetMs,
+    shiftMs: Math.min(MAX_SUM_MS, clock.shiftMs + Math.min(listedForMs, Math.max(0, offsetMs - clock.offsetMs))),
+    downtimeMs: Math.min(MAX_SUM_MS, clock.downtimeMs + peakOffsetMs - clock.peakOffsetMs),
+    peakOffsetMs,
   }
-  const downtimeMs = Math.min(MAX_DOWNTIME_MS, clock.downtimeMs + Math.max(0, aheadMs))
-  return { epoch, downtimeMs, offsetMs: nearMs, previousOffsetMs: farMs }
 }
 
 export function writeKeyClock(writer: ByteWriter, clock: KeyClock): void {
   writer.varint(clock.epoch)
-  writer.varint(clock.downtimeMs)
   writeSigned(writer, clock.offsetMs)
-  writeSigned(writer, clock.previousOffsetMs)
+  writer.varint(clock.shiftMs)
+  writer.varint(clock.downtimeMs)
+  writeSigned(writer, clock.peakOffsetMs)
 }
 
 export const readKeyClock = (reader: ByteReader): KeyClock => ({
   epoch: reader.varint('clock epoch'),
-  downtimeMs: reader.varint('downtimeMs'),
   offsetMs: readSigned(reader, 'offsetMs'),
-  previousOffsetMs: readSigned(reader, 'previousOffsetMs'),
+  shiftMs: reader.varint('shiftMs'),
+  downtimeMs: reader.varint('downtimeMs'),
+  peakOffsetMs: readSigned(reader, 'peakOffsetMs'),
 })

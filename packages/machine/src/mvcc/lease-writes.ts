@@ -1,13 +1,14 @@
 /** Grants, renews and ends leases inside one batch. leases.ts describes the rules. */
 import { hasRule, invariant } from '@balsa/raft/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
-import type { Command } from '../model/command.js'
+import { type Command, isClockReading } from '../model/command.js'
 import { LEASES_ENDED_PER_COMMAND, MAX_LEASE_TTL_MS, MIN_LEASE_TTL_MS } from '../model/limits.js'
 import type { CommandResult } from '../model/result.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import type { Counters } from './counters.js'
 import { STEP_KEYS } from './execute-txn.js'
 import {
+  deadlineOf,
   deleteLease,
   dueMs,
   endLease,
@@ -33,11 +34,12 @@ import type { VersionWriter } from './writer.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { valueLengthIn } from '../backend/sharing-batch.js'
 import { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
-import { type ClusterState, downtimeOf, isKeyClockSet } from './cluster-state.js'
+import { type ClusterState, isKeyClockSet, shiftOf } from './cluster-state.js'
 import { decodeHead } from './record.js'
 import { Expiry } from './expiry.js'
+import { deadlineAt } from './key-clock.js'
 
-/** After downtime, one `clock` command adjusts at most this many lease deadlines, and expires at most this many, as other writes wait. */
+/** One reading of the wall clock converts at most this many key leases, and expires at most this many, as other writes wait. */
 const LEASES_PER_CLOCK_COMMAND = 65_536
 
 const grantedTtlMs = (ttlMs: number, minMs = MIN_LEASE_TTL_MS): number => Math.min(MAX_LEASE_TTL_MS, Math.max(minMs, ttlMs))
@@ -93,8 +95,8 @@ export function endsHeavyLeases(
   cluster: ClusterState,
   mayBeOverdue: boolean,
 ): boolean {
-  if (command?.type === 'clock' && hasKeyLeases(tables)) return true
-  const ending = mayBeOverdue ? overdueLeases(tables, timeMs, LEASES_ENDED_PER_COMMAND, downtimeOf(cluster)) : []
+  if (isClockReading(command) && hasKeyLeases(tables)) return true
+  const ending = mayBeOverdue ? overdueLeases(tables, timeMs, LEASES_ENDED_PER_COMMAND, shiftOf(cluster)) : []
   if (ending.length > 0) ending.push(...overdueNamedBy(tables, command, timeMs, cluster))
   if (command?.type === 'leaseRevoke') ending.push(command.lease)
   let left = maxKeys
@@ -180,14 +182,19 @@ export class LeaseWrites {
     }
   }
 
-  /** Runs after a `clock` command. Moves expiring keys to the clock that counts downtime (key-clock.ts), and ends overdue leases. */
+  /** Runs after a reading of the wall clock. Makes the key leases that were granted before it follow that clock, and ends overdue leases. */
   *catchUp(timeMs: number, stepKeys: number): Steps<void> {
     if (!hasKeyLeases(this.#batch)) return
     this.#clock.changed()
     yield* this.#convertToKeyTime(stepKeys)
+    yield* this.expireMany(timeMs, stepKeys)
+  }
+
+  /** Ends as many overdue leases as one reading of the wall clock may. */
+  *expireMany(timeMs: number, stepKeys: number): Steps<void> {
     const all = { keys: 0, bytes: 0 }
     for (let ended = 0; ended < LEASES_PER_CLOCK_COMMAND; ) {
-      const overdue = overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND, downtimeOf(this.#counters.cluster))
+      const overdue = overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND, shiftOf(this.#counters.cluster))
       if (overdue.length === 0) return
       for (const id of overdue) {
         const { keys, bytes } = yield* this.#expire(id, timeMs, stepKeys)
@@ -230,7 +237,7 @@ export class LeaseWrites {
   *expire(command: Command | null, timeMs: number, stepKeys: number): Steps<void> {
     const all = { keys: 0, bytes: 0 }
     const { cluster } = this.#counters
-    const earliest = overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND, downtimeOf(cluster))
+    const earliest = overdueLeases(this.#batch, timeMs, LEASES_ENDED_PER_COMMAND, shiftOf(cluster))
     const named = hasRule(cluster.version, 'atomicLeaseExpiry') ? overdueNamedBy(this.#batch, command, timeMs, cluster) : []
     for (const [at, id] of [...earliest, ...named].entries()) {
       if (at < earliest.length ? isEnough(all) : fillsRevision(all)) continue
@@ -240,23 +247,35 @@ export class LeaseWrites {
     }
   }
 
-  /** Expires one overdue lease, or extends it if a restart gave it a grace period. A restart thus need not rewrite every deadline. */
+  /**
+   * Expires a lease that is listed as overdue, or lists it again if it has time left: a restart gave it a grace period, or a jump of the
+   * wall clock has not ended it. Neither event thus needs to rewrite every deadline.
+   */
   *#expire(id: bigint, timeMs: number, stepKeys: number): Steps<Deleted> {
     const lease = leaseOf(this.#batch, id)
     if (lease !== undefined) {
       const deadlineMs = expiryMs(lease, this.#counters.cluster)
       if (timeMs > deadlineMs) return yield* this.#end(lease, timeMs, stepKeys)
-      this.#set(id, lease.ttlMs, deadlineMs)
+      if (lease.deadlineMs < KEY_TIME) this.#set(id, lease.ttlMs, deadlineMs)
+      else this.#listAgain(lease, deadlineMs)
     }
     return { keys: 0, bytes: 0 }
   }
 
-  /** Stores a lease. `deadlineMs` is in cluster time, and is converted to key time for the lease of an expiring key. */
+  /** Stores a lease that expires after the cluster time `deadlineMs`. A key lease also gets the wall time that this is now. */
   #set(id: bigint, ttlMs: number, deadlineMs: number, before?: StoredLease): StoredLease {
     this.#clock.set(deadlineMs)
     const { cluster } = this.#counters
-    const shiftMs = isKeyLease(id) && isKeyClockSet(cluster) ? KEY_TIME + downtimeOf(cluster) : 0
-    return setLease(this.#batch, id, ttlMs, shiftMs + deadlineMs - ttlMs, before)
+    if (!isKeyLease(id) || !isKeyClockSet(cluster)) return setLease(this.#batch, { id, ttlMs, deadlineMs, keyDeadline: undefined }, before)
+    const keyDeadline = cluster.keyClock && deadlineAt(deadlineMs, cluster.keyClock)
+    return setLease(this.#batch, { id, ttlMs, deadlineMs: KEY_TIME + shiftOf(cluster) + deadlineMs, keyDeadline }, before)
+  }
+
+  #listAgain(lease: StoredLease, atMs: number): void {
+    this.#clock.set(atMs)
+    const { cluster } = this.#counters
+    const keyDeadline = cluster.keyClock === undefined ? lease.keyDeadline : deadlineOf(lease, cluster, cluster.keyClock)
+    setLease(this.#batch, { ...lease, deadlineMs: KEY_TIME + shiftOf(cluster) + atMs, keyDeadline }, lease)
   }
 
   *#end(lease: StoredLease, timeMs: number, stepKeys: number, expiry: Expiry | null = null): Steps<Deleted> {

@@ -14,7 +14,7 @@ class Leases {
   #index = 0
 
   set(id: bigint, ttlMs: number, timeMs: number): void {
-    this.backend.write(++this.#index, (batch) => this.clock.set(setLease(batch, id, ttlMs, timeMs).deadlineMs))
+    this.backend.write(++this.#index, (batch) => this.clock.set(setLease(batch, { id, ttlMs, deadlineMs: timeMs + ttlMs }).deadlineMs))
   }
 
   end(id: bigint): void {

@@ -11,9 +11,11 @@
  * reports the lease as gone before that. After a restart of the whole cluster, leases get a grace period. At version 1, a large lease loses
  * a fixed number of keys with each command.
  *
- * From version 3, a key lease (model/lease-ids.ts) gets no grace period, and its deadline is in key time (key-clock.ts). It is stored with
- * KEY_TIME added, which gives such deadlines their own half of the index. Until an epoch's clock command, key leases get deadlines in
- * cluster time, and that command converts them: downtime from before a key was written must not count against it.
+ * From version 3, a key lease (model/lease-ids.ts) gets no grace period, and follows the wall clock too (key-clock.ts). The index lists
+ * such leases in a half of their own, from KEY_TIME on. Until the wall time has been logged in an epoch, a key lease gets only a deadline
+ * in cluster time, and that reading converts it: downtime from before a key was written must not count against it.
+ *
+ *     lease   varint ttlMs | varint deadlineMs | for a key lease from version 8: varint runningMs | signed wallMs
  */
 import { BalsaError } from '@balsa/raft'
 import { ByteReader, ByteWriter, hasRule } from '@balsa/raft/internal'
@@ -30,14 +32,21 @@ import { behindPrefix, LEASE_BYTES, leaseAt, leaseKey, u64At, u64Key } from './t
 import type { VersionWriter } from './writer.js'
 import { PAGE_BYTES } from '../backend/page.js'
 import type { Steps } from '../scheduling/steps.js'
-import { type ClusterState, downtimeOf } from './cluster-state.js'
+import { type ClusterState, shiftOf } from './cluster-state.js'
+import { endOf, type KeyDeadline, type KeyClock } from './key-clock.js'
+import { readSigned, writeSigned } from '../model/txn-codec.js'
 import { FIRST_KEY_LEASE, isKeyLease } from '../model/lease-ids.js'
 
 export interface StoredLease {
   readonly id: bigint
   readonly ttlMs: number
-  /** The lease expires after this cluster time. An expiring key's lease may hold KEY_TIME plus a time that counts downtime instead. */
+  /**
+   * Where the index lists the lease. Below KEY_TIME, the lease expires after this cluster time. Otherwise it is KEY_TIME plus the index's
+   * shift plus a cluster time before which the lease does not expire.
+   */
   readonly deadlineMs: number
+  /** When a key lease expires, if it was stored from KEY_TIME on at cluster version 8 or later. */
+  readonly keyDeadline?: KeyDeadline | undefined
 }
 
 export const KEY_TIME: number = 2 ** 52
@@ -49,15 +58,21 @@ function encodeLease(lease: StoredLease): Uint8Array {
   writer.reset()
   writer.varint(lease.ttlMs)
   writer.varint(lease.deadlineMs)
+  if (lease.keyDeadline !== undefined) {
+    writer.varint(lease.keyDeadline.runningMs)
+    writeSigned(writer, lease.keyDeadline.wallMs)
+  }
   return writer.take()
 }
 
 /** Throws MALFORMED for invalid bytes. */
 export function decodeLease(id: bigint, bytes: Uint8Array): StoredLease {
   const reader = new ByteReader(bytes, 'lease')
-  const lease = { id, ttlMs: reader.varint('ttlMs'), deadlineMs: reader.varint('deadlineMs') }
+  const ttlMs = reader.varint('ttlMs')
+  const deadlineMs = reader.varint('deadlineMs')
+  const keyDeadline = reader.remaining > 0 ? { runningMs: reader.varint('runningMs'), wallMs: readSigned(reader, 'wallMs') } : undefined
   reader.end()
-  return lease
+  return { id, ttlMs, deadlineMs, keyDeadline }
 }
 
 const deadlineKey = ({ id, deadlineMs }: StoredLease): string => u64Key(deadlineMs) + leaseKey(id)
@@ -73,9 +88,22 @@ export function leaseOf(tables: TableReader, id: bigint): StoredLease | undefine
   }
 }
 
+/** The deadline of a lease that is listed from KEY_TIME on. One from before cluster version 8 has it in the old clock's key time. */
+export function deadlineOf({ deadlineMs, keyDeadline }: StoredLease, { oldClock }: ClusterState, clock: KeyClock): KeyDeadline {
+  if (keyDeadline !== undefined) return keyDeadline
+  const keyTimeMs = deadlineMs - KEY_TIME
+  return { runningMs: keyTimeMs - (oldClock?.downtimeMs ?? 0), wallMs: keyTimeMs + (oldClock ?? clock).offsetMs }
+}
+
 /** The deadline in cluster time. */
-export const dueMs = ({ deadlineMs }: StoredLease, cluster: ClusterState): number =>
-  deadlineMs < KEY_TIME ? deadlineMs : deadlineMs - KEY_TIME - downtimeOf(cluster)
+export function dueMs(lease: StoredLease, cluster: ClusterState): number {
+  const { deadlineMs, keyDeadline } = lease
+  if (deadlineMs < KEY_TIME) return deadlineMs
+  const { keyClock } = cluster
+  if (keyClock !== undefined) return endOf(deadlineOf(lease, cluster, keyClock), keyClock)
+  // Only a salvage that has lost the cluster record leaves a `keyDeadline` without its clock.
+  return keyDeadline?.runningMs ?? deadlineMs - KEY_TIME - shiftOf(cluster)
+}
 
 export const livingLease = (tables: TableReader, id: bigint, timeMs: number, cluster: ClusterState): StoredLease | undefined => {
   const lease = leaseOf(tables, id)
@@ -113,14 +141,24 @@ export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, l
     .map(({ key }) => key.slice(LEASE_BYTES))
 }
 
-/** Returns the earliest deadline of any lease, or null if there are none. */
-function earliestDeadlineMs(tables: TableReader, downtimeMs: number): number | null {
+/** The time from `timeMs` until the index lists every key lease from KEY_TIME on as overdue. */
+export function listedForMs(tables: TableReader, timeMs: number, shiftMs: number): number {
+  const [last] = tables.keys('leaseDeadlines', { from: u64Key(KEY_TIME), to: null, reverse: true }, 1)
+  return last === undefined ? 0 : Math.max(0, u64At(last, 0) - KEY_TIME - shiftMs - timeMs + 1)
+}
+
+/** Whether the index lists any key lease from KEY_TIME on as overdue. */
+export const listsOverdueKeys = (tables: TableReader, timeMs: number, shiftMs: number): boolean =>
+  tables.keys('leaseDeadlines', { from: u64Key(KEY_TIME), to: u64Key(KEY_TIME + shiftMs + timeMs) }, 1).length > 0
+
+/** Returns the earliest listed time of any lease, or null if there are none. */
+function earliestDeadlineMs(tables: TableReader, shiftMs: number): number | null {
   const firstFrom = (fromMs: number): number => {
     const [first] = tables.keys('leaseDeadlines', { from: u64Key(fromMs), to: null }, 1)
     return first === undefined ? Infinity : u64At(first, 0)
   }
   const firstMs = firstFrom(0)
-  return firstMs === Infinity ? null : Math.min(firstMs, firstFrom(KEY_TIME) - KEY_TIME - downtimeMs)
+  return firstMs === Infinity ? null : Math.min(firstMs, firstFrom(KEY_TIME) - KEY_TIME - shiftMs)
 }
 
 /**
@@ -132,8 +170,8 @@ export class LeaseClock {
   #boundMs: number | null | undefined = undefined
   #isExact = false
 
-  earliestMs(tables: TableReader, downtimeMs = 0): number | null {
-    if (this.#boundMs === undefined || !this.#isExact) this.#boundMs = earliestDeadlineMs(tables, downtimeMs)
+  earliestMs(tables: TableReader, shiftMs = 0): number | null {
+    if (this.#boundMs === undefined || !this.#isExact) this.#boundMs = earliestDeadlineMs(tables, shiftMs)
     this.#isExact = true
     return this.#boundMs
   }
@@ -143,8 +181,8 @@ export class LeaseClock {
     return this.#boundMs === undefined || (this.#boundMs !== null && timeMs > this.#boundMs)
   }
 
-  hasEnded(tables: TableReader, timeMs: number, downtimeMs = 0): boolean {
-    return this.mayHaveEnded(timeMs) && timeMs > (this.earliestMs(tables, downtimeMs) ?? timeMs)
+  hasEnded(tables: TableReader, timeMs: number, shiftMs = 0): boolean {
+    return this.mayHaveEnded(timeMs) && timeMs > (this.earliestMs(tables, shiftMs) ?? timeMs)
   }
 
   /** Records a grant or renewal with this deadline. */
@@ -164,30 +202,23 @@ export class LeaseClock {
   }
 }
 
-/** Returns up to `limit` overdue leases, earliest first. Those of expiring keys come last, so that a mass expiry cannot delay a lock's. */
-export const overdueLeases = (tables: TableReader, timeMs: number, limit: number, downtimeMs = 0): bigint[] =>
-  leasesDue(tables, Number.NEGATIVE_INFINITY, timeMs, limit, downtimeMs)
+/** Up to `limit` leases that are listed as overdue, earliest first. Key leases come last, so that a mass expiry cannot delay a lock's. */
+export const overdueLeases = (tables: TableReader, timeMs: number, limit: number, shiftMs = 0): bigint[] =>
+  leasesDue(tables, Number.NEGATIVE_INFINITY, timeMs, limit, shiftMs)
 
-/** Up to `limit` leases whose deadline in cluster time is `fromMs` or later, and before `toMs`. */
-export function leasesDue(tables: TableReader, fromMs: number, toMs: number, limit: number, downtimeMs: number): bigint[] {
+/** Up to `limit` leases that are listed at the cluster time `fromMs` or later, and before `toMs`. */
+export function leasesDue(tables: TableReader, fromMs: number, toMs: number, limit: number, shiftMs: number): bigint[] {
   const keyOf = (baseMs: number, timeMs: number): ByteString => u64Key(baseMs + Math.min(KEY_TIME - 1, Math.max(0, Math.ceil(timeMs))))
   const keys = tables.keys('leaseDeadlines', { from: keyOf(0, fromMs), to: keyOf(0, toMs) }, limit)
-  const inKeyTime = { from: keyOf(KEY_TIME, fromMs + downtimeMs), to: keyOf(KEY_TIME, toMs + downtimeMs) }
+  const inKeyTime = { from: keyOf(KEY_TIME, fromMs + shiftMs), to: keyOf(KEY_TIME, toMs + shiftMs) }
   const more = keys.length < limit ? tables.keys('leaseDeadlines', inKeyTime, limit - keys.length) : []
   return [...keys, ...more].map((key) => leaseAt(key, DEADLINE_BYTES))
 }
 
-/** Grants or renews a lease, with its TTL counted from `timeMs`. `before` is the stored lease. */
-export function setLease(
-  batch: WriteBatch,
-  id: bigint,
-  ttlMs: number,
-  timeMs: number,
-  before: StoredLease | undefined = leaseOf(batch, id),
-): StoredLease {
+/** Stores a lease and lists it. `before` is the stored lease. */
+export function setLease(batch: WriteBatch, lease: StoredLease, before: StoredLease | undefined = leaseOf(batch, lease.id)): StoredLease {
   if (before !== undefined) batch.delete('leaseDeadlines', deadlineKey(before))
-  const lease = { id, ttlMs, deadlineMs: timeMs + ttlMs }
-  batch.put('leases', leaseKey(id), encodeLease(lease))
+  batch.put('leases', leaseKey(lease.id), encodeLease(lease))
   batch.put('leaseDeadlines', deadlineKey(lease), EMPTY)
   return lease
 }
@@ -229,7 +260,7 @@ function close(batch: WriteBatch, lease: StoredLease, hasKeysLeft: boolean, time
   deleteLease(batch, lease)
   if (!hasKeysLeft) return
   // The lease still has keys. Put it behind the other overdue leases, so that an expired lock does not wait for a million deletions.
-  const over = { ...lease, deadlineMs: Math.max(0, timeMs - 1) }
+  const over = { id: lease.id, ttlMs: lease.ttlMs, deadlineMs: Math.max(0, timeMs - 1) }
   batch.put('leases', leaseKey(lease.id), encodeLease(over))
   batch.put('leaseDeadlines', deadlineKey(over), EMPTY)
 }

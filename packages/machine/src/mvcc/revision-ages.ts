@@ -1,6 +1,6 @@
 /**
- * When the revisions of the history were written, so that a retention applies across restarts. Times are key time (key-clock.ts), which
- * includes downtime. Old spans are merged, so a year takes a few hundred spans, and an age is too low by at most a sixteenth and a second.
+ * When the revisions of the history were written, so that a retention applies across restarts. Times are cluster time plus downtime
+ * (key-clock.ts). Old spans are merged, so a year takes a few hundred spans, and an age is too low by at most a sixteenth and a second.
  *
  *     varint spans | per span, oldest first: varint fromRevision | varint untilMs, each minus that of the previous span
  */

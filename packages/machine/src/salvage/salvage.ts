@@ -159,13 +159,13 @@ export class Salvage {
       return scratch.ready()
     }
     for (const { key, value } of allOf(scratch, 'leases', PAGE_ENTRIES)) {
-      const { id, ttlMs, deadlineMs } = decodeLease(leaseAt(key, 0), value)
-      await write((batch) => setLease(batch, id, ttlMs, deadlineMs - ttlMs))
+      await write((batch) => setLease(batch, decodeLease(leaseAt(key, 0), value)))
     }
     for (const { key, value } of allOf(scratch, 'current', PAGE_ENTRIES)) {
       const { lease } = decodeHead(value)
       if (lease === 0n) continue
-      if (leaseOf(scratch, lease) === undefined) await write((batch) => setLease(batch, lease, REGRANTED_TTL_MS, timeMs))
+      const regranted = { id: lease, ttlMs: REGRANTED_TTL_MS, deadlineMs: timeMs + REGRANTED_TTL_MS }
+      if (leaseOf(scratch, lease) === undefined) await write((batch) => setLease(batch, regranted))
       await write((batch) => batch.put('leaseKeys', leaseKey(lease) + key, new Uint8Array(0)))
     }
     return new KvStateMachine({ backend: scratch })

@@ -1,6 +1,7 @@
 /** Tests clustered `openStore` with real files and sockets, on this thread. tests/process/embedded.test.mjs covers worker threads. */
 import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { run } from '../../../cli/src/cli.test-support.js'
@@ -64,7 +65,7 @@ it('every instance can read, write, watch, lock and lead, and one with clientAdd
     await client.close()
     expect(await textAt(stores[2], 'via')).toBe(protocol)
   }
-  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: 7 })
+  expect(await stores[0].status()).toMatchObject({ name: 'a', ready: true, leader: 'b', clusterVersion: MAX_CLUSTER_VERSION })
   expect(await run(['--endpoints', spare, 'member', 'list'])).toMatchObject({ code: 0, out: expect.stringContaining(members.c) })
 })
 

@@ -3,7 +3,7 @@
  *
  *     key        u64be revision | '_' | u64be sub-revision | 't' for a deletion  ->  mvccpb.KeyValue
  *     meta       finishedCompactRev, scheduledCompactRev  ->  a revision, as above
- *     lease      protobuf: 1 id, 2 TTL in seconds
+ *     lease      protobuf: 1 id, 2 TTL in seconds; only from Balsa: 15 the Unix ms at which an expiring key ends
  *     auth       authEnabled  ->  u8; authRevision  ->  u64be
  *     authUsers  protobuf: 1 name, 2 bcrypt hash, 3 roles
  *     authRoles  protobuf: 1 name, 2 authpb.Permission
@@ -16,6 +16,7 @@ import {
   type AuthState,
   compareBytes,
   type ImportedChange,
+  type ImportedLease,
   importState,
   keyToString,
   type Permission,
@@ -69,10 +70,10 @@ function fieldsOf(message: Uint8Array): { readonly numbers: Record<number, bigin
   return { numbers, bytes }
 }
 
-function* leasesOf(file: BoltFile): Generator<{ readonly id: bigint; readonly ttlMs: number }> {
+function* leasesOf(file: BoltFile): Generator<ImportedLease> {
   for (const [, bytes] of file.entries('lease')) {
-    const { 1: id = 0n, 2: seconds = 0n } = fieldsOf(bytes).numbers
-    yield { id, ttlMs: 1000 * Math.max(1, Number(seconds)) }
+    const { 1: id = 0n, 2: seconds = 0n, 15: end } = fieldsOf(bytes).numbers
+    yield { id, ttlMs: 1000 * Math.max(1, Number(seconds)), endsAtMs: Number.isSafeInteger(Number(end)) ? Number(end) : null }
   }
 }
 

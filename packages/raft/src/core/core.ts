@@ -118,6 +118,12 @@ export class RaftCore {
     return coversAllVisible(this.#state, applied) && needsNoRound(this.#state)
   }
 
+  /** The cluster time of this leader's entries, minus the time of `nowMs`. It is constant within a term. Null on any other member. */
+  get timeOffsetMs(): number | null {
+    const { leadership } = this.#state
+    return leadership === null ? null : leadership.timeBaseMs - leadership.electedAtMs
+  }
+
   /** Sets the health of this member's disk and event loop. The leader uses it to choose the target of a leadership transfer. */
   reportHealth(health: Health): void {
     this.#state.health = health

@@ -2,7 +2,7 @@
 export interface Clock {
   /** Monotonic time in ms since an arbitrary start. Never the wall clock: NTP steps must not move leases or elections. */
   now(): number
-  /** Unix time in ms, which may jump. A member uses it only to count downtime for expiring keys; without it, downtime does not count. */
+  /** Unix time in ms, which may jump. A member uses it only for expiring keys; without it, they count only the time that it runs. */
   wallMs?(): number
   /** Calls `callback` once, `delayMs` or more from now. */
   setTimer(delayMs: number, callback: () => void): Timer

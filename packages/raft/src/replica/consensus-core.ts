@@ -60,6 +60,11 @@ export interface ConsensusCore {
   freshAsOfMs(applied: LogIndex, nowMs: number): number
   /** Whether a linearizable read may use the state that is applied up to `applied`, without a ReadIndex round. */
   mayReadAtOnce?(applied: LogIndex): boolean
+  /** The cluster time of this leader's entries, minus the time of its clock. Null on any other member. */
+  readonly timeOffsetMs?: number | null
 }
+
+/** The key of the replica's view of `timeOffsetMs`. It is a symbol so that it stays out of the public API. */
+export const TIME_OFFSET: unique symbol = Symbol('time offset')
 
 export type CoreFactory = (options: CoreOptions, recovered: RecoveredState, nowMs: number) => ConsensusCore

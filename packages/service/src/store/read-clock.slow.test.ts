@@ -88,7 +88,7 @@ describe('when the time cannot be logged', () => {
   function isSeen(failure: BalsaError | 'hangs', options: Partial<ReadOptions> = {}): Promise<boolean> {
     const clock = new ManualClock(3000)
     const execute = () => new Promise<never>((_, reject) => failure !== 'hangs' && reject(failure))
-    const reading = new ReadClock({ execute }, { timeMs: 0, timeSeenAtMs: 0 }, clock).read(
+    const reading = new ReadClock({ execute }, { timeMs: 0, timeSeenAtMs: 0 }, clock, null).read(
       { consistency: 'linearizable', untilMs: 20_000, ...options },
       async (time) => {
         if (time === undefined || time.startMs <= 1000) return true

@@ -31,16 +31,19 @@ export class ReadClock {
   readonly #store: Pick<MemberStore, 'execute'>
   readonly #machine: Machine
   readonly #clock: Clock
+  /** While a full disk keeps the wall time out of the log, keys may end this much sooner than the log says. */
+  readonly #wallTime: { readonly unloggedMs: number } | null
   /** At local time `sentMs`, cluster time was at most `timeMs`. Taken from the last empty command that this member applied. */
   #bound = { sentMs: Number.NEGATIVE_INFINITY, timeMs: 0 }
   /** The highest estimate of cluster time minus local time since that command. */
   #offsetMs = Number.NEGATIVE_INFINITY
   #writing: Promise<void> | null = null
 
-  constructor(store: Pick<MemberStore, 'execute'>, machine: Machine, clock: Clock) {
+  constructor(store: Pick<MemberStore, 'execute'>, machine: Machine, clock: Clock, wallTime: { readonly unloggedMs: number } | null) {
     this.#store = store
     this.#machine = machine
     this.#clock = clock
+    this.#wallTime = wallTime
   }
 
   /**
@@ -51,7 +54,7 @@ export class ReadClock {
     if (consistency === 'stale' && maxStaleMs === Number.POSITIVE_INFINITY) return read()
     const nowMs = this.#clock.now()
     // A stale read uses an estimate of cluster time, because `#boundAt` has no finite bound until this member has written a command.
-    const startMs = consistency === 'stale' ? this.#estimateAt(nowMs - maxStaleMs) : this.#boundAt(nowMs)
+    const startMs = (consistency === 'stale' ? this.#estimateAt(nowMs - maxStaleMs) : this.#boundAt(nowMs)) + this.#unloggedMs
     const isBehind = consistency === 'stale' ? undefined : this.#isBehind
     return read({ startMs, isBehind, onUndecided: abandonRead }).catch((error: unknown) => {
       if (error !== UNDECIDED) throw error
@@ -61,7 +64,11 @@ export class ReadClock {
 
   /** The time for a linearizable read that cannot wait, and therefore skips the keys that may have expired. */
   get now(): ReadTime {
-    return { startMs: this.#boundAt(this.#clock.now()), isBehind: this.#isBehind, onUndecided: abandonRead }
+    return { startMs: this.#boundAt(this.#clock.now()) + this.#unloggedMs, isBehind: this.#isBehind, onUndecided: abandonRead }
+  }
+
+  get #unloggedMs(): number {
+    return this.#wallTime?.unloggedMs ?? 0
   }
 
   /** Returns an upper bound on cluster time at `localMs`. Cluster time follows the leader's clock, and stops between leaders. */
@@ -91,7 +98,7 @@ export class ReadClock {
       const message = `cannot tell whether a key of this read has expired: ${cause.message}`
       if (isStale) throw new BalsaError('TOO_STALE', message, { cause, hint: 'Raise maxStaleMs, or read from another member.' })
       // A full disk cannot log the time but must still serve reads, so fall back to this member's clock.
-      if (cause.code === 'NO_SPACE') return read({ startMs: this.#estimateAt(localMs), onUndecided: () => undefined })
+      if (cause.code === 'NO_SPACE') return read({ startMs: this.#estimateAt(localMs) + this.#unloggedMs, onUndecided: () => undefined })
       throw cause.family === 'refused' ? cause : new BalsaError('DEADLINE', message, { cause })
     }
     return read()

@@ -249,6 +249,10 @@ export class ObservedCore implements ConsensusCore {
     return this.inner.freshAsOfMs(applied, nowMs)
   }
 
+  get timeOffsetMs(): number | null {
+    return this.inner.timeOffsetMs
+  }
+
   mayReadAtOnce(applied: LogIndex): boolean {
     return this.inner.mayReadAtOnce(applied)
   }

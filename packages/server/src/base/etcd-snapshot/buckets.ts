@@ -43,8 +43,11 @@ function* keyEntries(state: StateExport): Generator<BoltEntry> {
 }
 
 function* leaseEntries(state: StateExport): Generator<BoltEntry> {
-  for (const { id, ttlMs } of state.leases())
-    yield [u64(id), Buffer.concat([field(1, id), field(2, BigInt(Math.max(1, Math.ceil(ttlMs / 1000))))])]
+  for (const { id, ttlMs, endsAtMs } of state.leases()) {
+    // etcd ignores field 15. With it, a restore into Balsa does not restart the key's remaining time.
+    const end = endsAtMs === null ? [] : [field(15, BigInt(endsAtMs))]
+    yield [u64(id), Buffer.concat([field(1, id), field(2, BigInt(Math.max(1, Math.ceil(ttlMs / 1000)))), ...end])]
+  }
 }
 
 /** Encodes a user. Field 4 holds `no_password`. A scrypt hash is kept for a restore into Balsa, although etcd cannot check it. */

@@ -1,11 +1,12 @@
-import { dailyCallConformance } from '@balsa/kv/internal'
+import { BalsaError } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 
+const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 86_400_000
 
-async function start(versions = [3, 3, 3]) {
-  const cluster = await ServiceCluster.start(versions, [0, 0, 0])
+async function start(version = 8) {
+  const cluster = await ServiceCluster.start([version, version, version], [0, 0, 0])
   const client = cluster.clientOf(cluster.withRole('leader'))
   const remainingMs = async (key: string) => {
     const entry = await cluster.run(client.get(key))
@@ -19,9 +20,9 @@ async function start(versions = [3, 3, 3]) {
   return { cluster, client, remainingMs, outage }
 }
 
-describe('downtime', () => {
+describe.each([7, 8])('the wall time at cluster version %i', (version) => {
   it("counts downtime against a key's TTL before serving any request, but not against a lease", async () => {
-    const { cluster, client, remainingMs, outage } = await start()
+    const { cluster, client, remainingMs, outage } = await start(version)
     await cluster.run(client.put('code', '1', { ttlMs: 10_000 }))
     await cluster.run(client.increment('rate', 5, { ttlMs: 10_000 }))
     await cluster.run(client.put('leased', '1', { lease: (await cluster.run(client.grantLease(10_000))).id }))
@@ -36,7 +37,7 @@ describe('downtime', () => {
   })
 
   it.each([YEAR_MS, -YEAR_MS])('does not change TTLs under a leader whose wall clock is wrong by %d ms', async (errorMs) => {
-    const { cluster, client, remainingMs } = await start()
+    const { cluster, client, remainingMs } = await start(version)
     await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
     cluster.wallErrorsMs[1] = errorMs
     const startMs = cluster.clock.now()
@@ -47,26 +48,27 @@ describe('downtime', () => {
     }
   })
 
-  it('counts downtime only once the wall clocks agree, and serves requests meanwhile', async () => {
-    const { cluster, client, remainingMs, outage } = await start()
-    await cluster.run(client.put('old', 'v', { ttlMs: 15_000 }))
-    cluster.wallErrorsMs.splice(0, 2, YEAR_MS, 2 * YEAR_MS)
-    await outage(20_000)
-    await cluster.run(client.put('new', 'v', { ttlMs: 15_000 }))
-    expect(await remainingMs('old')).toBeGreaterThan(0)
-    cluster.wallErrorsMs.fill(0)
-    await cluster.clock.advanceAsync(2000)
-    expect(await remainingMs('old')).toBeNull()
-    expect(await remainingMs('new')).toBeGreaterThan(12_000)
+  it('counts an outage although the clocks of the members that return are 10 s apart', async () => {
+    const { cluster } = await start(version)
+    const store = cluster.storeOn(cluster.withRole('follower'))
+    await cluster.run(store.put('code', 'v', { ttlMs: HOUR_MS }))
+    await cluster.stop(cluster.withRole('leader'))
+    cluster.wallErrorsMs.splice(0, 3, ...[0, 1, 2].map((at) => 2 * HOUR_MS + 10_000 * at))
+    await cluster.until(() => cluster.members.some(({ replica }) => replica.role === 'leader'))
+    expect(await cluster.run(store.get('code'))).toBeNull()
   })
 
-  it('does not count a jump of all wall clocks as downtime while a leader is running', async () => {
-    const { cluster, client, remainingMs } = await start()
-    await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
-    cluster.wallErrorsMs.fill(YEAR_MS)
-    await cluster.clock.advanceAsync(2000)
-    await cluster.lead(cluster.withRole('follower'))
-    expect(await remainingMs('k')).toBeGreaterThan(55_000)
+  it('keeps keys while one member is down and the clock of another is wrong', async () => {
+    const { cluster } = await start(version)
+    const wrong = cluster.withRole('follower')
+    const store = cluster.storeOn(wrong)
+    await cluster.run(store.put('old', 'v', { ttlMs: HOUR_MS }))
+    await cluster.stop(cluster.withRole('leader'))
+    cluster.wallErrorsMs[wrong.replica.id - 1] = -YEAR_MS
+    await cluster.run(store.put('new', 'v', { ttlMs: HOUR_MS }))
+    cluster.wallErrorsMs[wrong.replica.id - 1] = YEAR_MS
+    await cluster.clock.advanceAsync(3000)
+    expect((await cluster.run(store.range({ prefix: '' }))).count).toBe(2)
   })
 
   it.each([
@@ -74,7 +76,7 @@ describe('downtime', () => {
     ['last', [1, 2, 0]],
     ['never', [1, 2]],
   ])("keeps live keys at the election after the clocks were corrected, the leader's %s", async (_, order) => {
-    const { cluster, client, remainingMs } = await start([7, 7, 7])
+    const { cluster, client, remainingMs } = await start(version)
     cluster.wallErrorsMs.fill(-30 * 86_400_000)
     await cluster.lead(cluster.withRole('follower'))
     const leader = cluster.members.indexOf(cluster.withRole('leader'))
@@ -89,13 +91,50 @@ describe('downtime', () => {
   })
 
   it.each([0, YEAR_MS])("logs nothing while no clock jumps, with a leader's clock that is wrong by %d ms", async (errorMs) => {
-    const { cluster } = await start([7, 7, 7])
+    const { cluster } = await start(version)
     const leader = cluster.withRole('leader')
     cluster.wallErrorsMs.splice(0, 3, ...cluster.members.map((member, at) => (member === leader ? errorMs : 2000 * at)))
     await cluster.clock.advanceAsync(5000)
     const before = leader.machine.appliedIndex
     await cluster.clock.advanceAsync(20_000)
     expect(leader.machine.appliedIndex).toBe(before)
+  })
+})
+
+describe('the first call after a sleep', () => {
+  async function asleep(role: 'leader' | 'follower', kind: 'storeOn' | 'cachingStoreOn' = 'storeOn') {
+    const { cluster } = await start()
+    const member = cluster.withRole(role)
+    const store = cluster[kind](member)
+    await cluster.run(store.put('code', '1', { ttlMs: HOUR_MS }))
+    expect(await cluster.run(store.get('code'))).not.toBeNull()
+    cluster.wallErrorsMs.fill(2 * HOUR_MS)
+    return { cluster, member, store }
+  }
+
+  describe.each(['leader', 'follower'] as const)('at a %s', (role) => {
+    it.each(['storeOn', 'cachingStoreOn'] as const)('gets no key that has ended (%s)', async (kind) => {
+      const { cluster, store } = await asleep(role, kind)
+      expect(await cluster.run(store.get('code'))).toBeNull()
+    })
+
+    it('gets none in a stale read with a bound', async () => {
+      const { cluster, store } = await asleep(role)
+      expect(await cluster.run(store.get('code', { consistency: 'stale', maxStaleMs: 10_000 }))).toBeNull()
+    })
+
+    it('writes a key that gets its whole TTL', async () => {
+      const { cluster, store } = await asleep(role)
+      await cluster.run(store.put('new', '1', { ttlMs: HOUR_MS }))
+      await cluster.clock.advanceAsync(3000)
+      expect(await cluster.run(store.get('new'))).not.toBeNull()
+    })
+  })
+
+  it('gets no key that has ended although a full disk cannot log the time', async () => {
+    const { cluster, member, store } = await asleep('leader')
+    member.replica.propose = () => Promise.reject(new BalsaError('NO_SPACE', 'the disk is full'))
+    expect(await cluster.run(store.get('code'))).toBeNull()
   })
 })
 
@@ -127,10 +166,5 @@ describe('expiring keys and locks', () => {
     await cluster.run(client.delete(held.key))
     await cluster.clock.advanceAsync(200)
     expect(held.signal.aborted).toBe(true)
-  })
-
-  it.each(dailyCallConformance().filter(({ name }) => /ttl|lock/i.test(name)))('at cluster version 2: $name', async ({ run }) => {
-    const { cluster, client } = await start([2, 2, 2])
-    await cluster.run(run(client))
   })
 })
