@@ -87,6 +87,7 @@ export const fullSuites = [
   BUILD,
   { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '20'), VIRTUAL) },
   { name: 'sim-commit', overlaps: true, run: program(script('sim', '--no-build', '--from-commit', '--seeds', '10'), VIRTUAL) },
+  { name: 'sim-clocks', overlaps: true, run: program(script('sim', '--no-build', '--profile', 'clocks', '--seeds', '40'), VIRTUAL) },
   { name: 'sim-transfers', overlaps: true, run: program(script('sim', '--no-build', '--profile', 'transfers', '--seeds', '120'), VIRTUAL) },
   { name: 'explore', overlaps: true, run: program(script('explore', '--no-build'), VIRTUAL) },
   { name: 'lab-slow', overlaps: true, run: program(lab('--filter', SLOW_SCENARIOS.join(), '--skip', SOAK_SCENARIOS.join()), VIRTUAL) },

@@ -131,8 +131,32 @@ export const lifecycle = [
   {
     key: 'LW1',
     title: 'a new leader trusts its own wall clock',
-    patches: [['service/background/downtime', 'await this.#agreedOffsetMs(ownMs)', 'ownMs']],
+    patches: [['service/background/majority-clock', 'id === this.#replica.id ?', 'true ?']],
     swarm: ['diverged', 'touched'],
+  },
+  {
+    key: 'KC1',
+    title: 'a member does not notice that its machine has slept',
+    patches: [['service/store/wall-time-gate', 'const MIN_JUMP_MS = 100;', 'const MIN_JUMP_MS = Infinity;']],
+    swarm: ['clocks'],
+  },
+  {
+    key: 'KC2',
+    title: 'a key ends when the index lists it, although the clock has only returned',
+    patches: [['machine/mvcc/lease-writes', 'this.#listAgain(lease, deadlineMs);', 'return yield* this.#end(lease, timeMs, stepKeys);']],
+    swarm: ['clocks'],
+  },
+  {
+    key: 'KC3',
+    title: 'a key that a jump of the clock has ended is only hidden',
+    patches: [['machine/mvcc/key-clock', 'Math.min(listedForMs, ', 'Math.min(0, ']],
+    swarm: ['clocks'],
+  },
+  {
+    key: 'KC4',
+    title: 'the clock is set back while ended keys await their deletion',
+    patches: [['machine/mvcc/clock-readings', 'mustWait ? keyClock.offsetMs : offsetMs', 'offsetMs']],
+    tests: ['packages/machine/src/mvcc/clock-readings.slow.test.ts'],
   },
   {
     key: 'LR1',

@@ -95,7 +95,7 @@ export const liveness = [
   {
     key: 'L10',
     title: 'a TTL in milliseconds is taken for seconds',
-    patches: [['machine/mvcc/leases', 'deadlineMs: timeMs + ttlMs', 'deadlineMs: timeMs + ttlMs * 1000']],
+    patches: [['machine/mvcc/lease-writes', 'timeMs + granted', 'timeMs + granted * 1000']],
     swarm: ['drills'],
   },
   {

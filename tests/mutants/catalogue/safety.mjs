@@ -71,7 +71,7 @@ export const safety = [
   {
     key: 'I9',
     title: 'a lease expires after half its TTL',
-    patches: [['machine/mvcc/leases', 'deadlineMs: timeMs + ttlMs', 'deadlineMs: timeMs + Math.floor(ttlMs / 2)']],
+    patches: [['machine/mvcc/lease-writes', 'timeMs + granted', 'timeMs + Math.floor(granted / 2)']],
     swarm: ['drills'],
   },
   {

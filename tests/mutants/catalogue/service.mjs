@@ -72,8 +72,8 @@ export const service = [
   },
   {
     key: 'S11',
-    title: 'a version 2 command is admitted at cluster version 1',
-    patches: [['machine/machine/admission', 'if (required > version)', 'if (false)']],
+    title: 'a leader logs the wall time with the command of version 8 at cluster version 7',
+    patches: [['service/background/wall-time-log', "hasRule(machine.clusterVersion, 'wallDeadlines')", 'true']],
     swarm: ['upgrade'],
   },
   {

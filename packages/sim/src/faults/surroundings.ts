@@ -25,8 +25,8 @@ export function drawSurroundings({ seed, calm, size, rates, profile, service, co
   const random = new SeededRandom(seed + STREAM)
   const draws = (share: number): boolean => random.bool(share) && !calm
   return {
-    // Wrong clocks must stay a minority, and cluster version 1 does not read wall clocks.
-    hasWrongClocks: draws(0.4) && size >= 3 && rates.change === 0 && service?.upgrade === false,
+    // Wrong clocks must stay a minority.
+    hasWrongClocks: draws(0.4) && size >= 3 && rates.change === 0 && service !== undefined,
     hasPassingErrors: draws(profile === 'disk' ? 0.7 : 0.2),
     crashPerRepairCall: draws(profile === 'repair' ? 0.7 : 0.4) ? random.pick([0.01, 0.03]) : 0,
     slowRestore: draws(profile === 'snapshots' ? 0.5 : 0)
@@ -55,7 +55,7 @@ export function disturbSurroundings(arena: Arena): void {
     victim.clockShape.wallErrorMs = errorMs
     world.coverage.hit('wall clock set')
     world.trace.add(world.nowMs, victim.id, 'wall clock set', 0, 0, 0, `${errorMs} ms ahead`)
-    // Sometimes make the victim leader, because only a new leader can mistake its wrong clock for downtime.
+    // Sometimes make the victim leader, which is the member that logs the wall time.
     world.scheduler.unsettled = true
     const leader = leaderOf(arena)?.life?.replica
     if (random.bool()) leader?.transferLeadership(victim.id, { timeoutMs: 5000 }).catch(() => undefined)

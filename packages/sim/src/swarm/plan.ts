@@ -36,6 +36,7 @@ export const PROFILES = [
   'growth',
   'replacement',
   'addresses',
+  'clocks',
   'transfers',
   'touched',
   'cache',

@@ -11,7 +11,7 @@ export interface ServicePlan {
   readonly directShare: number
   /** If true, authentication is enabled during the run, and permissions keep changing. */
   readonly access: boolean
-  /** If true, members start at cluster version 1, and are upgraded and rolled back one by one. */
+  /** If true, members start at the oldest served cluster version, and are upgraded and rolled back one by one. */
   readonly upgrade: boolean
   /** How the cluster is re-created at the end of the run, while clients keep running. Null if it is not re-created. */
   readonly recreation: Recreation | null
