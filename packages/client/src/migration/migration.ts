@@ -337,9 +337,7 @@ export class Migration {
     for await (const [a, b] of joinByKey(left, right)) {
       if (signal?.aborted === true) stop(signal)
       const key = a?.key ?? b?.key
-      if (key === undefined || isProgressKey(key)) continue
-      const isAtItsEnd = a === null ? await isEnding(to, b?.lease ?? 0n) : b === null && (await isEnding(from, a.lease))
-      if (isAtItsEnd) continue
+      if (key === undefined || isProgressKey(key) || (await this.#isExpiringOnOneSide(a, b))) continue
       count(0, a)
       count(1, b)
       if (!isSame(a, b) && differing.length < MAX_DIFFERING) differing.push(key)
@@ -349,6 +347,11 @@ export class Migration {
     const [fromHash = 0, toHash = 0] = hashes
     const equal = differing.length === 0
     return { equal, fromRevision, toRevision, fromKeys, toKeys, fromHash: fromHash >>> 0, toHash: toHash >>> 0, differing }
+  }
+
+  #isExpiringOnOneSide(source: KeyValue | null, target: KeyValue | null): Promise<boolean> | false {
+    if (source === null) return target !== null && isEnding(this.#options.to, target.lease)
+    return target === null && isEnding(this.#options.from, source.lease)
   }
 
   /**

@@ -21,7 +21,7 @@ export interface KeyClock {
   readonly offsetMs: number
   /** The time of the index of deadlines, minus cluster time. It never falls. */
   readonly shiftMs: number
-  /** The time that cluster time has missed, for the age of the history. In doubt history is kept, so only a new `peakOffsetMs` adds to it. */
+  /** The time that cluster time has missed, which ages the history. In doubt history is kept, so only a new `peakOffsetMs` adds to it. */
   readonly downtimeMs: number
   readonly peakOffsetMs: number
 }

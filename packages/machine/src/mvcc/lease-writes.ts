@@ -182,7 +182,7 @@ export class LeaseWrites {
     }
   }
 
-  /** Runs after a reading of the wall clock. Makes the key leases that were granted before it follow that clock, and ends overdue leases. */
+  /** Runs after a reading of the wall clock. Makes the key leases from before it follow that clock, and ends overdue leases. */
   *catchUp(timeMs: number, stepKeys: number): Steps<void> {
     if (!hasKeyLeases(this.#batch)) return
     this.#clock.changed()
