@@ -92,7 +92,7 @@ describe('cluster downtime', () => {
     restart(machine, 1000)
     expect(remainingMs(await machine.copy(), 'k')).toBe(4000)
     const restored = new DrivenMachine()
-    await restored.restore(rebaseSnapshot(machine.snapshot()))
+    await restored.restore(rebaseSnapshot(machine.snapshot(), { clusterVersion: 7 }))
     restart(restored, 3500)
     expect(remainingMs(restored, 'k')).toBe(1500)
   })

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { DrivenMachine, epoch, machineAfter, put } from '../machine/driven-machine.test-support.js'
+import { MAX_CLUSTER_VERSION } from './cluster-version.js'
 import { type Command, decodeCommand, encodeCommand } from './command.js'
 
 const increment: Command = { type: 'increment', stamp: null, key: Uint8Array.of(1), by: -3, ttlMs: 5, user: 'ann' }
@@ -47,8 +48,8 @@ it('stores the cluster version in the tables and in snapshots, but writes no rec
 })
 
 it.each([
-  ['machine', 9],
-  ['cluster', 8],
+  ['machine', MAX_CLUSTER_VERSION + 2],
+  ['cluster', MAX_CLUSTER_VERSION + 1],
 ])('reports a %s record in a newer format as NEWER_VERSION, even if the counters are unreadable', (key, format) => {
   const backend = new MemoryBackend({ persistent: true })
   backend.write(1, (batch) => {
