@@ -1,7 +1,7 @@
 import { type AppliedCommand, asIndex, asTerm, type BalsaError, ManualClock } from '@balsa/raft'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type Command, encodeCommand } from '../model/command.js'
+import { type Command, encodeCommand, isClockReading } from '../model/command.js'
 import { bytesEqual } from '../backend/byte-string.js'
 import { KvStateMachine } from './kv-state-machine.js'
 import { MAX_KEPT_ANSWER_BYTES, MAX_REQUEST_BYTES, MAX_SESSION_RESULTS, MAX_VALUE_BYTES } from '../model/limits.js'
@@ -367,7 +367,7 @@ describe('against the naive store', () => {
   /** Generated commands refer to sessions by position. This substitutes the real ids. */
   const resolve = (given: Command, sessions: readonly number[]): Command => {
     const real = (n: number): number => sessions[n] ?? 999_999
-    if (given.type === 'openSession' || given.type === 'epoch' || given.type === 'clock') return given
+    if (given.type === 'openSession' || given.type === 'epoch' || isClockReading(given)) return given
     if (given.type === 'advance' || given.type === 'space' || given.type === 'alarm' || given.type === 'auth') return given
     if ('session' in given) return { ...given, session: real(given.session) }
     if (given.stamp === null) return given
