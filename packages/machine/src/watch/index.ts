@@ -1,5 +1,4 @@
 export { deliveredBytes } from './events.js'
-export { EventJournal } from '../mvcc/event-journal.js'
-export { WatchHub, type WatchHubOptions, type WatchLimits, type WatchSource } from './hub.js'
-export type { GuardedWatcher, WatchDelivery, Watcher, Watches, WatchRequest } from './types.js'
-export type { KeyValueRecord, StoreEvent } from '../model/key-record.js'
+export { WatchHub } from './hub.js'
+export type { GuardedWatcher, WatchDelivery, Watches, WatchRequest } from './types.js'
+export type { StoreEvent } from '../model/key-record.js'
