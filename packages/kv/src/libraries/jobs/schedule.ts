@@ -304,6 +304,8 @@ export class Schedule {
     })
     const { result, revision } = await sent
     if (succeeded(result)) return revision
+    // The watch has shown the competing write already, and no further event may follow.
+    if (isObsolete()) return 0
     return reserved === null ? before + 1 : this.#write(session, step, input, false)
   }
 
