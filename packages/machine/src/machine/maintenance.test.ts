@@ -155,6 +155,18 @@ describe('Upkeep', () => {
     expect(machine.query({ type: 'stats' }).sessions).toBe(0)
   })
 
+  it('accepts writes again as soon as the state is within the quota', async () => {
+    upkeep.stop()
+    execute({ type: 'put', stamp: null, key, value: new Uint8Array(100_000) })
+    execute({ type: 'space', full: true })
+    const quotaBytes = machine.usedBytes / 0.96
+    const other = Upkeep.begin(clock, machine, { propose: async (command) => apply(command), role: 'leader' }, quotaBytes)
+    await clock.advanceAsync(1000)
+    other.stop()
+    expect(machine.usedBytes / quotaBytes).toBeGreaterThan(0.95)
+    expect(machine.noSpace).toBe(false)
+  })
+
   it('refuses writes that add data while over the quota, and accepts them again below it', async () => {
     upkeep.stop()
     const results: string[] = []

@@ -31,8 +31,6 @@ export interface UpkeepReplica {
 const TICK_MS = 500
 /** The polling interval while an expiry is scheduled. */
 const BUSY_TICK_MS = 100
-/** Hysteresis: once the quota is exceeded, usage must fall below this fraction of it before writes are accepted again. */
-export const FREE_SHARE = 0.95
 const SHORTEST_WAIT_MS = 5
 const TIMEOUT_MS = 2000
 /** The maximum number of `advance` commands that are proposed at once. */
@@ -121,7 +119,7 @@ export class Upkeep {
   #poll(round: Round): void {
     const leads = this.#replica.role === 'leader'
     const { noSpace } = this.#machine
-    const full = leads ? this.#isOver(noSpace) : noSpace
+    const full = leads ? this.#isOver : noSpace
     if (full !== noSpace) return this.#propose({ type: 'space', full }, FIRST_ROUND)
     const alarm = this.#alarmDue(leads)
     if (alarm !== null) return this.#execute(alarm)
@@ -130,9 +128,8 @@ export class Upkeep {
     this.#propose({ type: 'advance' }, round)
   }
 
-  /** Whether the quota is exceeded, with hysteresis. */
-  #isOver(wasOver: boolean): boolean {
-    return this.#machine.usedBytes > this.#quotaBytes * (wasOver ? FREE_SHARE : 1)
+  get #isOver(): boolean {
+    return this.#machine.usedBytes > this.#quotaBytes
   }
 
   /**
@@ -144,7 +141,7 @@ export class Upkeep {
     const own = BigInt(this.#cluster.id)
     const raised = this.#machine.alarms.filter(({ kind }) => kind === 'full')
     const isRaised = raised.some(({ member }) => member === own)
-    const isWanted = !leads && this.#isOver(isRaised)
+    const isWanted = !leads && this.#isOver
     if (isRaised !== isWanted) return { type: 'alarm', raise: isWanted, alarm: { kind: 'full', member: own } }
     if (!leads || raised.length === 0) return null
     const members = new Set(this.#cluster.members().map(BigInt))
