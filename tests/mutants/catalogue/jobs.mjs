@@ -12,7 +12,7 @@ export const jobs = [
   {
     key: 'J1',
     title: "a commit that adds to its own group drops the group's token",
-    patches: [['kv/libraries/jobs/run', 'held, job, mode);\n            let result', "held, job, 'close');\n            let result"]],
+    patches: [['kv/libraries/jobs/run', "held, job, 'requeue')", "held, job, 'close')"]],
     swarm,
   },
   {

@@ -1,6 +1,8 @@
 /** What the store must know about each type of command. A new command does not compile until it has its row. */
+import { hasRule, LATEST_VERSION } from '@balsa/raft/internal'
 import type { Command, WriteCommand } from './command-types.js'
 import type { Txn, TxnOperation } from './txn.js'
+import { isWorkerKey, isWorkerLease } from './worker-writes.js'
 
 interface CommandTraits<Type> {
   /** A single write: it can carry a stamp, and its session records its result. */
@@ -40,16 +42,27 @@ export const COMMAND_TRAITS: { readonly [Type in Command['type']]: CommandTraits
 }
 
 /** Whether an operation of a transaction adds data. */
-export const OPERATION_ADDS_DATA: Readonly<Record<Exclude<TxnOperation['type'], 'txn'>, boolean>> = {
+const OPERATION_ADDS_DATA: Readonly<Record<Exclude<TxnOperation['type'], 'txn'>, boolean>> = {
   put: true,
   append: true,
   delete: false,
   range: false,
 }
 
-const mayAdd = ({ success, failure }: Txn): boolean =>
-  [...success, ...failure].some((operation) => (operation.type === 'txn' ? mayAdd(operation.txn) : OPERATION_ADDS_DATA[operation.type]))
+/** Whether a full store refuses the operation at this cluster version. */
+export const operationAddsData = (operation: Exclude<TxnOperation, { readonly type: 'txn' }>, version: number): boolean =>
+  OPERATION_ADDS_DATA[operation.type] && !(operation.type === 'put' && hasRule(version, 'workerWrites') && isWorkerKey(operation.key))
 
-/** Whether a command may add data. For a transaction, either branch counts. */
+/** Whether a full store refuses the command at this cluster version. For a transaction, the operations decide instead. */
+export const commandAddsData = (command: Command, version: number): boolean =>
+  COMMAND_TRAITS[command.type].addsData &&
+  !(command.type === 'leaseGrant' && hasRule(version, 'workerWrites') && isWorkerLease(command.lease))
+
+const mayAdd = ({ success, failure }: Txn): boolean =>
+  [...success, ...failure].some((operation) =>
+    operation.type === 'txn' ? mayAdd(operation.txn) : operationAddsData(operation, LATEST_VERSION),
+  )
+
+/** Whether a full disk refuses a command. For a transaction, either branch counts. */
 export const addsData = (command: Command): boolean =>
-  command.type === 'txn' ? mayAdd(command.txn) : COMMAND_TRAITS[command.type].addsData
+  command.type === 'txn' ? mayAdd(command.txn) : commandAddsData(command, LATEST_VERSION)

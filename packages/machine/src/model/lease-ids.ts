@@ -22,12 +22,17 @@ export const queueKey = (prefix: Uint8Array, lease: bigint): Uint8Array => keyFr
 /** The leases of this client's locks and elections share their top 20 bits. They lie below the store's own ids and those of key leases. */
 const LOCK_LEASE_MARK = 0x2ba15n
 
-export function drawLockLease(random: Random): bigint {
+/** Draws an id whose top 20 bits are `mark`. */
+export function drawMarkedLease(mark: bigint, random: Random): bigint {
   const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 22))
-  return (LOCK_LEASE_MARK << 44n) | (bits() << 22n) | bits()
+  return (mark << 44n) | (bits() << 22n) | bits()
 }
 
-export const isLockLease = (id: bigint): boolean => id >> 44n === LOCK_LEASE_MARK
+export const hasMark = (id: bigint, mark: bigint): boolean => id >> 44n === mark
+
+export const drawLockLease = (random: Random): bigint => drawMarkedLease(LOCK_LEASE_MARK, random)
+
+export const isLockLease = (id: bigint): boolean => hasMark(id, LOCK_LEASE_MARK)
 
 /** Records outside the store which lock leases a process has, for the case that it dies. */
 export interface LockLedger {

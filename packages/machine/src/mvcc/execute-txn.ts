@@ -11,7 +11,7 @@ import { Expiry } from './expiry.js'
 import { livingLease } from './leases.js'
 import { MAX_READ_WRITE_OVERLAPS, PlannedWrites } from './planned-writes.js'
 import { RangeScan, revisionToScan } from './range.js'
-import { OPERATION_ADDS_DATA } from '../model/command-traits.js'
+import { operationAddsData } from '../model/command-traits.js'
 import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResult } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 import { decodeRecord } from './record.js'
@@ -317,8 +317,8 @@ function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budg
   }
 }
 
-export const adds = (path: Path): boolean =>
-  path.steps.some((step) => (step.type === 'txn' ? adds(step.path) : OPERATION_ADDS_DATA[step.type]))
+export const adds = (path: Path, version: number): boolean =>
+  path.steps.some((step) => (step.type === 'txn' ? adds(step.path, version) : operationAddsData(step, version)))
 
 /** Returns the lease for a put with a TTL. */
 type LeaseForKey = (key: ByteString, ttlMs: number) => bigint

@@ -127,9 +127,9 @@ it('a run is not aborted because its own commit has deleted the job', async () =
 })
 
 describe('cancel on a full disk', () => {
-  /** Fills the disk, except for the member's reserve. Returns a function that frees it. */
-  async function fill(site: Deployment): Promise<() => Promise<void>> {
-    const { disk, life } = site.world.member(1)
+  /** Fills the disk, except for the member's reserve. */
+  async function fill(site: Deployment): Promise<void> {
+    const { disk } = site.world.member(1)
     const filler = site.start()
     disk.capacityBytes = disk.fileBytes + 8 * 2 ** 20
     await site.pass(3000)
@@ -142,10 +142,6 @@ describe('cancel on a full disk', () => {
     let refusal: unknown = null
     while (refusal === null) refusal = await site.done(put())
     expect(refusal).toMatchObject({ cause: { code: 'NO_SPACE' } })
-    return () => {
-      disk.capacityBytes = 2 ** 30
-      return site.until(() => life?.space?.isFull === false)
-    }
   }
 
   /** Like a request handler, the caller gives up after a second. */
@@ -173,14 +169,12 @@ describe('cancel on a full disk', () => {
     expect(await site.read('_jobs/')).toEqual({})
   })
 
-  it('wakes the group when it is repeated with free space', async () => {
+  it('wakes the group, and a worker that starts now runs its next job', async () => {
     const { site, worker, queue } = setUp()
     const { id } = await site.done(queue.add('reminder', { ...GROUP, delayMs: DAY_MS }))
     await site.done(queue.add('receipt', GROUP))
-    const free = await fill(site)
+    await fill(site)
     expect(await cancel(site, worker, id)).toBe(true)
-    await free()
-    expect(await cancel(site, worker, id)).toBe(false)
     expect((await site.done(nextRun(queue))).data).toBe('receipt')
   })
 })

@@ -166,7 +166,7 @@ it.each(['has run before', 'has lost it to a later job'])('a job that is handed 
   expect(last.added).toBe(history === 'has run before')
 })
 
-/** Refuses the instance's first claim after `delayMs`, like a store that was full for a moment. */
+/** Refuses the instance's first claim after `delayMs`, like a store of cluster version 7 that was full for a moment. */
 function refuseClaim(instance: AppInstance, delayMs: number): void {
   const { store } = instance
   const transaction = store.transaction.bind(store)
@@ -180,57 +180,14 @@ function refuseClaim(instance: AppInstance, delayMs: number): void {
   })
 }
 
-it.each([
-  { delayMs: 3000, expected: ['other starts'] },
-  { delayMs: 0, expected: ['refused starts', 'other starts', 'refused aborts with LEASE_LOST'] },
-])('a run without a claim gives way to a claim, when NO_SPACE takes $delayMs ms', async ({ delayMs, expected }) => {
+it.each([0, 3000])('a worker whose claim is refused after %i ms runs the job only with a later claim', async (delayMs) => {
   const deployment = new Deployment(undefined, 1)
-  const instances = { refused: deployment.start(), other: deployment.start() }
-  const events: string[] = []
-  const work = (name: keyof typeof instances) =>
-    instances[name].store.queue('q').work(({ signal }) => {
-      events.push(`${name} starts`)
-      signal.addEventListener('abort', () => events.push(`${name} aborts with ${(signal.reason as BalsaError).code}`))
-      return instances[name].sleep(60_000)
-    }, QUIET)
-  refuseClaim(instances.refused, delayMs)
-  await deployment.done(instances.other.store.queue('q').add(1))
-  work('refused')
-  await deployment.pass(2500)
-  work('other')
-  await deployment.pass(2000)
-  expect(events).toEqual(expected)
-})
-
-it('a run without a claim is not aborted while it has no rival, or by its own commit', async () => {
-  const deployment = new Deployment()
   const instance = deployment.start()
   const queue = instance.store.queue('q')
   await deployment.done(queue.add(1))
-  holdResponses(instance, /result/, () => instance.sleep(3000))
-  refuseClaim(instance, 0)
-  const signals: AbortSignal[] = []
-  queue.work(async (job) => {
-    await instance.sleep(3000)
-    await job.commit([{ type: 'delete', key: 'result' }])
-    await instance.sleep(3000)
-    signals.push(job.signal)
-  }, QUIET)
-  await deployment.pass(15_000)
-  expect(signals.map(({ aborted }) => aborted)).toEqual([false])
-})
-
-it.each([{}, { group: 'g' }])('cancel aborts a run without a claim, and the next job runs: %o', async (options) => {
-  const deployment = new Deployment()
-  const instance = deployment.start()
-  const queue = instance.store.queue<number>('q')
-  const { id } = await deployment.done(queue.add(1, options))
-  await deployment.done(queue.add(2, options))
-  refuseClaim(instance, 0)
-  const signals: AbortSignal[] = []
-  queue.work(({ signal }) => instance.sleep(60_000 * signals.push(signal)), QUIET)
-  await deployment.pass(500)
-  await deployment.done(queue.cancel(id))
-  await deployment.pass(3000)
-  expect(signals.map(({ reason }) => reason)).toMatchObject([{ code: 'ABORTED' }, undefined])
+  refuseClaim(instance, delayMs)
+  const seen: unknown[] = []
+  queue.work(async ({ id }) => seen.push((await queue.get(id))?.state), QUIET)
+  await deployment.pass(10_000)
+  expect(seen).toEqual(['running'])
 })

@@ -1,7 +1,9 @@
+import { drawWorkerLease } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Random, type Timer } from '@balsa/raft'
 import { Waiting } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/calls/budget.js'
 import type { KeyValueStore } from '../../api/key-value-store.js'
+import type { GrantOptions } from '../../api/store-types.js'
 import { Batcher } from './batcher.js'
 import { SharedLeases } from './leases.js'
 import type { TickRound } from './tick-round.js'
@@ -41,7 +43,8 @@ export class JobEnvironment {
     this.ports = ports
     this.#idSuffix = ports.incarnation?.token ?? ''
     this.defaultDeadlineMs = parts.defaultDeadlineMs
-    this.leases = new SharedLeases((ttlMs) => parts.store.lease(ttlMs, { signal: this.closed.signal }), parts.clock)
+    const grantOptions = (): GrantOptions => ({ id: drawWorkerLease(parts.random), signal: this.closed.signal })
+    this.leases = new SharedLeases((ttlMs) => parts.store.lease(ttlMs, grantOptions()), parts.clock)
     this.writes = new Batcher(parts.store, parts.clock, parts.defaultDeadlineMs)
     this.reads = new Batcher(parts.store, parts.clock, parts.defaultDeadlineMs)
   }

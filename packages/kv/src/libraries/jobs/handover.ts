@@ -11,11 +11,8 @@ interface HandoverContext {
   readonly heads: Heads
 }
 
-/**
- * `requeue` moves a line's token to the back of the queue. `close` does the same, but drops the token after the line's last job. `stay`
- * leaves the token in place, which needs no free space.
- */
-export type HandoverMode = 'requeue' | 'close' | 'stay'
+/** `requeue` moves a line's token to the back of the queue. `close` does the same, but drops the token after the line's last job. */
+type HandoverMode = 'requeue' | 'close'
 
 /** Returns the token of a line whose first job has ended. `nextId` is the job that follows, if known. */
 export const afterJob = ({ createRevision, id, record }: HeadJob, nextId?: string): Token => ({
@@ -43,8 +40,8 @@ export class Handover {
     this.#job = job
     this.#dropsToken = mode === 'close' && job.isLast
     if (group !== '' && job.isLast) heads.forget(group)
-    if (group === '' || mode === 'stay') {
-      this.operations = group === '' ? dropToken(layout, held) : []
+    if (group === '') {
+      this.operations = dropToken(layout, held)
       return
     }
     const nextId = heads.second(job.id)?.position[1]

@@ -7,7 +7,7 @@ const CHECK_MS = 5000
 
 /**
  * Aborts the runs whose jobs are gone. The notice of `cancel` usually does that sooner. But a worker misses it between two sessions, a full
- * store refuses it, and `cancel` sends it late or never to a worker that has claimed the job a moment ago.
+ * etcd refuses it, and `cancel` sends it late or never to a worker that has claimed the job a moment ago.
  */
 export class JobCheck {
   readonly #context: RunContext

@@ -23,6 +23,8 @@
  *
  * Nested conditions see the state before their transaction, so two additions to an idle group in one transaction create two tokens.
  * The one with the lowest name is valid, and workers drop the others.
+ *
+ * A full store accepts puts of tokens, lines and workers by their keys (machine/model/worker-writes.ts), so those paths must stay.
  */
 import { toBytes } from '../../api/calls/selection.js'
 import type { KeyPrefix } from '../../api/views/key-prefix.js'

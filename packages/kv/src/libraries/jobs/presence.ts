@@ -1,4 +1,4 @@
-import { BalsaError, type Timer } from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
 import { hasCode } from '../../api/calls/budget.js'
 import type { Condition, Operation } from '../../api/store-types.js'
 import { settledWithin } from '../../api/calls/waiting.js'
@@ -22,8 +22,8 @@ export interface PresenceOptions {
   onEnd(error: BalsaError): void
 }
 
-/** How often an instance tries to register while the store is over its quota. */
-const FULL_RETRY_MS = 5000
+/** After a session that has lasted this long, the next one starts without the back-off of earlier failures. */
+const STABLE_MS = 2500
 /** The longest that `close` waits for the key's deletion. */
 const LEAVING_MS = 3000
 /** The lease TTL in tests: five years, so that advancing a test's clock triggers no renewals. */
@@ -39,7 +39,7 @@ export class Presence {
   readonly #stop = new AbortController()
   /** The leases to which the key may be attached. A lost one stays here, because the cluster may not have expired it yet. */
   readonly #leases = new Set<SharedLease>()
-  /** Null if the key may not exist. The instance works without it only while the store is full. */
+  /** Null if the key may not exist. */
   #registration: { readonly shared: SharedLease; readonly condition: Condition } | null = null
   #session = new AbortController()
   #closed: Promise<void> | null = null
@@ -89,24 +89,22 @@ export class Presence {
     for (let [number, failures] = [1, 0]; !this.#stop.signal.aborted; number++) {
       const session = (this.#session = new AbortController())
       const startMs = clock.now()
-      let retry: Timer | undefined
       try {
-        if (!(await this.#register(String(number).padStart(10, '0')))) retry = clock.setTimer(FULL_RETRY_MS, () => session.abort())
+        await this.#register(String(number).padStart(10, '0'))
         if (!session.signal.aborted) await this.#options.serve(session.signal)
       } catch (error) {
         this.restart(error)
       }
-      retry?.cancel()
       session.abort()
-      if (clock.now() - startMs >= FULL_RETRY_MS / 2) failures = 0
+      if (clock.now() - startMs >= STABLE_MS) failures = 0
       await this.#environment.backOff(failures++, this.#stop.signal)
     }
   }
 
-  /** Puts the instance's key and session number on the shared lease. Returns false if the store is over its quota. */
-  async #register(number: string): Promise<boolean> {
+  /** Puts the instance's key and session number on the shared lease. */
+  async #register(number: string): Promise<void> {
     const { leases, writes, isTest } = this.#environment
-    const { layout, path, ttlMs, reporter } = this.#options
+    const { layout, path, ttlMs } = this.#options
     const condition = { key: layout.key(`session/${path}`), value: number }
     let shared: SharedLease | null = null
     try {
@@ -123,12 +121,9 @@ export class Presence {
       this.#registration = this.#stop.signal.aborted ? null : { shared, condition }
       void this.#leaveLeases()
       this.#onLeaseEnd()
-      return true
     } catch (error) {
       if (hasCode(error, 'LEASE_NOT_FOUND')) void shared?.lease.release()
-      if (!hasCode(error, 'NO_SPACE')) throw error
-      reporter.storeError(error)
-      return false
+      throw error
     }
   }
 

@@ -14,12 +14,7 @@ export async function moveBack(context: RunContext, held: TokenEntry, isOwn: boo
   const token: Token = isOwn ? held.token : afterCrash({ ...held.token, job }, nowMs)
   const moved = ifHeld(layout, held, park(layout, held, token, nowMs, isOwn ? undefined : token.retryMs))
   const operation = isOwn ? moved : when([layout.unchanged(`worker/${held.token.worker ?? ''}`, 0)], [moved])
-  try {
-    await environment.writes.send({ lane: layout.id, token: held.name, build: () => operation })
-  } catch (error) {
-    if (!hasCode(error, 'NO_SPACE')) throw error
-    context.keep({ ...held, token }, 0)
-  }
+  await environment.writes.send({ lane: layout.id, token: held.name, build: () => operation })
 }
 
 /** Ends the leases that dead processes of this embedded member have left, so that their jobs and votes do not wait for the TTL. */

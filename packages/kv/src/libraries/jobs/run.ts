@@ -5,7 +5,7 @@ import { settledWithin } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/calls/budget.js'
 import type { Condition, Operation, OperationResult, Transaction, TransactionResult } from '../../api/store-types.js'
 import { isFinal, isTransient, type JobEnvironment } from './environment.js'
-import { afterJob, Handover, type HandoverMode } from './handover.js'
+import { Handover } from './handover.js'
 import type { HeadJob, Heads } from './heads.js'
 import { deadInfo, infoOf } from './job-info.js'
 import {
@@ -52,10 +52,8 @@ export interface RunContext {
   readonly halted: AbortSignal
   /** `isRepeat` is true if the job has been claimed before. */
   readonly handler: (job: Job<unknown>, isRepeat: boolean) => unknown
-  /** Whether the worker may start a handler for this token now. */
-  mayStart(held: TokenEntry): boolean
-  /** Called when the store is too full to requeue the token. The worker keeps the token in memory, and retries it at `dueMs`. */
-  keep(held: TokenEntry, dueMs: number): void
+  /** Whether the worker may start a handler now. */
+  mayStart(): boolean
   /**
    * Writes `removal` and claims the line's next job in one transaction. Resolves to the results of `removal`, or to null if the write may
    * not have happened. Returns null if the token should go to the back of the queue instead.
@@ -69,8 +67,6 @@ type Outcome = { readonly job: Job<unknown> } & (
   | { readonly threw: false; readonly result: unknown }
   | { readonly threw: true; readonly error: unknown }
 )
-/** The token that the worker holds in memory if the store is too full for a run's outcome, and when to try again. */
-type Kept = { readonly token: Token; readonly dueMs?: number | undefined }
 type Written = Pick<TransactionResult, 'results' | 'revision'>
 type CommitOptions = Parameters<Job<unknown>['commit']>[1]
 
@@ -131,7 +127,7 @@ export class JobRun {
   }
 
   get #mayStart(): boolean {
-    return this.#interruption === null && this.#context.mayStart(this.held)
+    return this.#interruption === null && this.#context.mayStart()
   }
 
   interrupt(kind: Interruption, reason: unknown): void {
@@ -210,12 +206,9 @@ export class JobRun {
     }
     const again = park(layout, held, held.token, environment.wallMs())
     const drop = dropToken(layout, held)
-    if (groupOf(held.name) === '') await this.#settle(drop, null)
-    else if (head.type === 'empty') await this.#settle([dropIfEmpty(layout, held, null, again)], { token: held.token })
-    else
-      await this.#settle([when([{ key: layout.key(`line/${head.valid}`), is: '>', createRevision: 0 }], drop, again)], {
-        token: held.token,
-      })
+    if (groupOf(held.name) === '') await this.#settle(drop)
+    else if (head.type === 'empty') await this.#settle([dropIfEmpty(layout, held, null, again)])
+    else await this.#settle([when([{ key: layout.key(`line/${head.valid}`), is: '>', createRevision: 0 }], drop, again)])
     return null
   }
 
@@ -314,7 +307,7 @@ export class JobRun {
     // If the job has just been cancelled, its delay must not hold back the rest of its line.
     const holdsBack = dueMs !== undefined && groupOf(job.id) !== ''
     const moves = holdsBack ? [when([isStored(layout, job)], at(dueMs), at())] : at(dueMs)
-    await this.#settle(moves, { token, dueMs })
+    await this.#settle(moves)
   }
 
   async #markDead(job: HeadJob, token: Token, error: unknown): Promise<void> {
@@ -344,9 +337,12 @@ export class JobRun {
       ...dropGuard(layout, job.id, record),
     ]
     if (token.isDead !== true) reporter.failed(error, job.id, deadInfo(job.id, dead))
-    const dueMs = dead.diedMs + defaultBackoffMs(token.failures ?? 1)
-    const results = await this.#end(job, operations, 'close', { token: { ...token, isDead: true }, dueMs }, letter)
-    if (results !== 'full' && succeeded(results[0])) reporter.died(deadInfo(job.id, dead), error)
+    try {
+      if (succeeded((await this.#end(job, operations, letter))[0])) reporter.died(deadInfo(job.id, dead), error)
+    } catch (refusal) {
+      if (!hasCode(refusal, 'NO_SPACE')) throw refusal
+      await this.#park(job, { ...token, job: job.id, isDead: true }, dead.diedMs + defaultBackoffMs(token.failures ?? 1))
+    }
   }
 
   #removal({ id, record }: HeadJob, isGuarded = true): Operation[] {
@@ -359,35 +355,23 @@ export class JobRun {
     const removal = this.#removal(job)
     const proceeding = job.isLast ? null : this.#context.proceed(this.held, job, removal)
     if (proceeding !== null) this.#onIdle()
-    let results = (proceeding && (await proceeding)) ?? (await this.#end(job, removal, 'close', null))
-    if (results === 'full') {
-      results = await this.#end(job, removal, 'stay', null)
-      this.#keepAfter(job)
-    }
-    return results !== 'full' && results[0]?.type === 'delete' && results[0].count > 0
+    const results = (proceeding && (await proceeding)) ?? (await this.#end(job, removal))
+    return results[0]?.type === 'delete' && results[0].count > 0
   }
 
   /** Writes the operations that end the job, and releases its token. */
-  async #end(
-    job: HeadJob,
-    operations: readonly Operation[],
-    mode: HandoverMode,
-    kept: Kept | null,
-    payload = '',
-  ): Promise<readonly OperationResult[] | 'full'> {
-    const handover = new Handover(this.#context, this.held, job, mode)
-    const written = await this.#settle([...operations, ...handover.operations], kept, payload)
-    if (written === 'full') return written
-    await handover.correct(written.results, written.revision)
-    return written.results
+  async #end(job: HeadJob, operations: readonly Operation[], letter = ''): Promise<readonly OperationResult[]> {
+    const handover = new Handover(this.#context, this.held, job, 'close')
+    const { results, revision } = await this.#settle([...operations, ...handover.operations], letter)
+    await handover.correct(results, revision)
+    return results
   }
 
-  #keepAfter(job: HeadJob): void {
-    this.#context.keep({ ...this.held, token: { ...afterJob(job), worker: this.held.token.worker } }, 0)
-  }
-
-  /** Writes the run's outcome, retrying through outages. Returns the results, or none if the claim no longer holds. */
-  async #settle(operations: readonly Operation[], kept: Kept | null, payload = ''): Promise<Written | 'full'> {
+  /**
+   * Writes the run's outcome, retrying through outages. Returns the results, or none if the claim no longer holds. Throws NO_SPACE if the
+   * store is too full for the dead `letter` among the operations.
+   */
+  async #settle(operations: readonly Operation[], letter = ''): Promise<Written> {
     const { environment, layout, reporter, halted } = this.#context
     const { held } = this
     const item = {
@@ -396,7 +380,7 @@ export class JobRun {
       lane: layout.id,
       line: layout.lineOf(held.name),
       token: held.name,
-      bytes: payload.length,
+      bytes: letter.length,
     }
     for (let failures = 0; !halted.aborted; failures++) {
       const sent = environment.writes.send(item)
@@ -408,10 +392,7 @@ export class JobRun {
       } catch (error) {
         if (isFinal(error)) break
         reporter.storeError(error)
-        if (hasCode(error, 'NO_SPACE')) {
-          if (kept !== null) this.#context.keep({ ...held, token: kept.token }, kept.dueMs ?? 0)
-          return 'full'
-        }
+        if (hasCode(error, 'NO_SPACE') && letter !== '') throw error
         await environment.backOff(failures, halted)
       }
     }
@@ -449,28 +430,25 @@ export class JobRun {
     const success = isGuarded ? writes : ignoringHolder(writes, layout.key(holderPath('once', once)))
     const compare = [...isHeld, ...conditions]
     const failure = conditions.length === 0 ? [] : [when(isHeld, isGuarded ? [] : restoreGuard(layout, job.id, job.record))]
-    // Never drop the token here: the caller's writes may add a job to this group, and the emptiness check would not see that job.
-    let mode: 'requeue' | 'stay' = 'requeue'
     let unknown: BalsaError | null = null
     const transact = (transaction: Transaction): Promise<TransactionResult> =>
       environment.store.transaction(transaction, { deadlineMs: Infinity, signal: halted })
     for (let failures = 0; ; failures++) {
-      const handover: Handover = new Handover(this.#context, held, job, mode)
+      // Never drop the token here: the caller's writes may add a job to this group, and the emptiness check would not see that job.
+      const handover = new Handover(this.#context, held, job, 'requeue')
       let result: TransactionResult
       try {
         if (!isGuarded) await transact({ compare: isHeld, success: dropGuard(layout, job.id, job.record) })
         const ending = [...this.#removal(job, isGuarded), ...handover.operations]
         result = await transact({ compare, failure, success: [when([], success), when([], ending)] })
       } catch (error) {
-        if (hasCode(error, 'NO_SPACE') && mode === 'requeue' && groupOf(job.id) !== '') mode = 'stay'
-        else if (halted.aborted || !isTransient(error) || hasCode(error, 'COMPACTED', 'LEASE_NOT_FOUND')) throw unknown ?? error
-        else await environment.backOff(failures, halted)
+        if (halted.aborted || !isTransient(error) || hasCode(error, 'COMPACTED', 'LEASE_NOT_FOUND')) throw unknown ?? error
+        await environment.backOff(failures, halted)
         if (error instanceof BalsaError && error.family === 'unknown') unknown = error
         continue
       }
       if (!result.succeeded) throw commitFailure(job, result, unknown)
       this.#isCommitted = true
-      if (mode === 'stay') this.#keepAfter(job)
       this.#correction = handover.correct(resultsIn(result.results[1]), result.revision)
       return result
     }

@@ -14,14 +14,14 @@ export interface Candidate extends TokenEntry {
   seenMs: number | null
 }
 
-export const candidateOf = (entry: TokenEntry, timeMs = timeOf(entry.path), isTimed = entry.path.startsWith('todo/at/')): Candidate => ({
+const candidateOf = (entry: TokenEntry): Candidate => ({
   path: entry.path,
   name: entry.name,
   revision: entry.revision,
   token: entry.token,
   priority: entry.token.priority ?? 0,
-  timeMs,
-  isTimed,
+  timeMs: timeOf(entry.path),
+  isTimed: entry.path.startsWith('todo/at/'),
   hash: hashOf(entry.name),
   seenMs: null,
 })

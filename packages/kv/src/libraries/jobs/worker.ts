@@ -29,9 +29,8 @@ import { evictPredecessors, moveBack } from './recovery.js'
 import { Reporter } from './reporter.js'
 import { JobRun, type RunContext, UNWIND_MS } from './run.js'
 import type { Worker } from './types.js'
-import { startUnclaimed } from './unclaimed.js'
 import { QueueView } from './view.js'
-import { type Candidate, candidateOf } from './window.js'
+import type { Candidate } from './window.js'
 
 /** A worker slot reserved for a job that this instance is adding. One transaction both adds and claims the job. */
 export interface Reservation {
@@ -60,8 +59,6 @@ interface Serving {
   readonly view: QueueView
   /** If the queue has a `limit`: the view's revision at the last claim. The next claim waits for a newer view, to recount running jobs. */
   countedRevision: number
-  /** See {@link FULL_PAUSE_MS}. */
-  pausedUntilMs: number
   timer: Timer | null
 }
 
@@ -71,8 +68,6 @@ const MAX_CLAIMS = 32
 const SETTLE_MS = 2000
 /** How long `close` waits for listeners without a grace period. One of them may be waiting for `close` itself. */
 const MAX_LISTENER_MS = 60_000
-/** How long a worker pauses when the store is full and another worker is running the jobs (see `#runUnclaimed`). */
-const FULL_PAUSE_MS = 1000
 /** After an outage, a worker gives the others this long to come back before it counts their jobs as crashed. */
 const RETURN_MS = MAX_BACKOFF_MS + 1000
 
@@ -89,7 +84,7 @@ export class QueueWorker implements Worker {
   readonly #runs = new Set<JobRun>()
   readonly #jobCheck: JobCheck
   readonly #claims = new Set<Promise<void>>()
-  /** Tokens to claim or run later, by path. Either the store was too full to requeue them, or their claim failed and must be retried. */
+  /** The tokens whose claim must be tried again, by path. */
   readonly #kept = new Map<string, Candidate>()
   #state: WorkerState = { type: 'connecting' }
   /** Slots in use, by claims in flight and by running handlers. */
@@ -118,8 +113,7 @@ export class QueueWorker implements Worker {
       handler,
       heads: new Heads(environment, layout),
       halted: this.#halt.signal,
-      mayStart: (held) => !this.#isClosing && (!this.#isMine(held) || this.#presence.isAlive),
-      keep: (held, dueMs) => this.#keep(held, dueMs),
+      mayStart: () => !this.#isClosing && this.#presence.isAlive,
       proceed: (held, job, removal) => this.#proceed(held, job, removal),
     }
     this.#jobCheck = new JobCheck(this.#context, this.#runs)
@@ -200,7 +194,7 @@ export class QueueWorker implements Worker {
     const isRegistered = this.#presence.isRegistered
     const wallMs = environment.wallMs()
     const next = heads.second(job.id)
-    if (isRegistered === null || next === null || this.#hasSuspect || !this.#isMine(held) || !this.#isNothingDue(wallMs)) return null
+    if (isRegistered === null || next === null || this.#hasSuspect || !this.#isNothingDue(wallMs)) return null
     const [createRevision, id] = next.position
     const token: Token = Object.assign(afterJob(job, id), { worker: this.#id, startedMs: wallMs })
     const moves = [...removal, ...claim(layout, held, token), layout.read(`job/${id}`)]
@@ -279,7 +273,6 @@ export class QueueWorker implements Worker {
     this.#recoverFromMs = Math.min(this.#recoverFromMs, clock.now() + RETURN_MS)
     const waitMs = this.#recoverFromMs - clock.now()
     await this.#recover(view, true)
-    // Drop the view when the session ends. If it outlived the lease, the worker would assume a full store and run unclaimed jobs.
     if (signal.aborted) return
     const resumeRecovery = (): void => {
       this.#recoverFromMs = -Infinity
@@ -290,7 +283,7 @@ export class QueueWorker implements Worker {
       timer?.cancel()
       if (!this.#isClosing) this.#enter({ type: 'connecting' })
     })
-    if (!this.#isClosing) this.#enter({ type: 'serving', view, countedRevision: 0, pausedUntilMs: -Infinity, timer: null })
+    if (!this.#isClosing) this.#enter({ type: 'serving', view, countedRevision: 0, timer: null })
     this.#wake()
     await view.follow()
   }
@@ -308,15 +301,10 @@ export class QueueWorker implements Worker {
     const { layout } = this
     const claimed: TokenEntry[] = []
     for await (const entry of store.entries(layout.under('working/'))) claimed.push(layout.tokenOf(entry))
-    const inUse = new Set([...[...this.#runs].map(({ held }) => held), ...this.#kept.values()].map(identity))
+    const inUse = new Set([...this.#runs].map(({ held }) => identity(held)))
     const isDead = (worker = ''): boolean => clock.now() >= this.#recoverFromMs && !view.workers.includes(worker)
     const orphans = claimed.filter((held) => !inUse.has(identity(held)) && (this.#isMine(held) ? includesOwn : isDead(held.token.worker)))
     await Promise.all(orphans.map((held) => moveBack(this.#context, held, this.#isMine(held))))
-  }
-
-  #keep(held: TokenEntry, dueMs: number): void {
-    this.#kept.set(held.path, candidateOf(held, dueMs || this.#environment.wallMs(), dueMs > 0))
-    this.#wake()
   }
 
   #isMine({ path, token }: TokenEntry): boolean {
@@ -350,13 +338,10 @@ export class QueueWorker implements Worker {
     invariant(!this.#hasSuspect || environment.hasSuspect, 'the process knows of each running suspect')
     state.timer?.cancel()
     let free = Math.min(this.#free(), this.#maxClaims)
-    if (limit !== Infinity) {
-      const reclaimed = [...this.#kept.keys()].filter((path) => view.running.has(path)).length
-      free = view.revision > state.countedRevision ? Math.min(free, limit - view.running.size + reclaimed) : 0
-    }
-    if (free <= 0) return
+    if (limit !== Infinity) free = view.revision > state.countedRevision ? Math.min(free, limit - view.running.size) : 0
+    const isRegistered = this.#presence.isRegistered
+    if (free <= 0 || isRegistered === null) return
     const nowMs = environment.clock.now()
-    if (nowMs < state.pausedUntilMs) return void (state.timer = environment.wakeIn(state.pausedUntilMs - nowMs, this.#wake))
     const { workers } = view
     const own = workers.indexOf(this.#id)
     const { chosen, waitMs } = pick({
@@ -372,22 +357,20 @@ export class QueueWorker implements Worker {
     })
     if (chosen.length === 0) state.timer = environment.wakeIn(waitMs, this.#wake)
     else {
-      this.#claim(state, this.#take(view, chosen))
+      this.#claim(state, this.#take(view, chosen), isRegistered)
       this.#wake()
     }
     view.refill()
   }
 
-  /** Removes the chosen candidates from the view, and returns those that this worker is not already running or keeping. */
+  /** Removes the chosen candidates from the view, and returns those that this worker is not already keeping. */
   #take(view: QueueView, chosen: readonly Candidate[]): Candidate[] {
-    const unclaimed = new Set<string>()
-    for (const { held } of this.#runs) if (!this.#isMine(held)) unclaimed.add(identity(held))
     const taken = chosen.filter((candidate) => {
       const { path, revision } = candidate
       const kept = this.#kept.get(path)
       if (kept === candidate) return this.#kept.delete(path)
       view.windows.find(({ prefix }) => path.startsWith(prefix))?.apply(path, null)
-      return kept?.revision !== revision && (unclaimed.size === 0 || !unclaimed.has(identity(candidate)))
+      return kept?.revision !== revision
     })
     // A token in `#kept` may also be in the view, at the same path or a newer one. One transaction cannot claim it twice.
     const newest = new Map<string, Candidate>()
@@ -396,15 +379,13 @@ export class QueueWorker implements Worker {
     return [...newest.values()]
   }
 
-  #claim(state: Serving, candidates: readonly Candidate[]): void {
+  #claim(state: Serving, candidates: readonly Candidate[], isRegistered: Condition): void {
     if (candidates.length === 0) return
     const { view } = state
     const { layout } = this
     const { store, writes } = this.#environment
     this.#busy += candidates.length
     if (candidates.some((candidate) => isSuspect(candidate, this.#context.policy.crashes))) this.#setSuspect(true)
-    const isRegistered = this.#presence.isRegistered
-    if (isRegistered === null) return this.#runUnclaimed(candidates)
     const startedMs = this.#environment.wallMs()
     const losses = this.#losses
     const claimOf = (candidate: Candidate): Claim => {
@@ -465,11 +446,8 @@ export class QueueWorker implements Worker {
 
   #claimFailed(candidates: readonly Candidate[], slots: number, error: unknown): void {
     if (this.#state.type === 'serving') this.#state.countedRevision = 0
-    if (hasCode(error, 'NO_SPACE')) {
-      this.#context.reporter.storeError(error)
-      this.#release(slots - candidates.length)
-      return this.#runUnclaimed(candidates)
-    }
+    // A full store has refused the new job for which a slot was reserved.
+    if (hasCode(error, 'NO_SPACE') && candidates.length === 0) return this.#release(slots)
     if (hasCode(error, 'TOO_MANY_OPERATIONS') && candidates.length > 1) {
       this.#maxClaims = candidates.length >> 1
       return this.#putBack(candidates)
@@ -479,26 +457,9 @@ export class QueueWorker implements Worker {
     this.#presence.restart(error)
   }
 
-  /**
-   * Runs jobs without claiming them, because a full store refuses claims but accepts the deletion of a finished job. Only the first
-   * registered worker does this, or every worker if none is registered.
-   */
-  #runUnclaimed(candidates: readonly Candidate[]): void {
-    const state = this.#state
-    const drainer = state.type === 'serving' ? (state.view.workers[0] ?? this.#id) : null
-    for (const candidate of candidates) {
-      if (drainer === this.#id || this.#isMine(candidate)) this.#start(candidate, null, null)
-      else {
-        if (state.type === 'serving') state.pausedUntilMs = this.#environment.clock.now() + FULL_PAUSE_MS
-        this.#putBack([candidate])
-      }
-    }
-  }
-
-  /** `losses` is the value of `#losses` when the claim was made. It is null if the store is too full for a claim. */
-  #start(held: TokenEntry, known: HeadJob | null, losses: number | null): void {
-    const isStoreFull = losses === null
-    invariant(isStoreFull || this.#isMine(held), 'a running job has a claim, unless the store is full', { path: held.path })
+  /** `losses` is the value of `#losses` when the claim was made. */
+  #start(held: TokenEntry, known: HeadJob | null, losses: number): void {
+    invariant(this.#isMine(held), 'a running job has a claim', { path: held.path })
     let hasSlot = true
     const onIdle = (): void => {
       if (hasSlot) this.#release(1)
@@ -508,15 +469,14 @@ export class QueueWorker implements Worker {
     this.#runs.add(run)
     this.#jobCheck.schedule()
     // If the lease ended before the claim's response came, another worker may have the token. A new lease does not bring it back.
-    if (!isStoreFull && losses !== this.#losses) run.interrupt('outage', lostLease())
+    if (losses !== this.#losses) run.interrupt('outage', lostLease())
     const end = (): void => {
       this.#runs.delete(run)
       onIdle()
       this.#wake()
       this.#checkDrained()
     }
-    const running = isStoreFull ? startUnclaimed(this.#context, run) : run.start(known)
-    running.then(end, (error: unknown) => {
+    run.start(known).then(end, (error: unknown) => {
       end()
       this.#presence.restart(error)
     })
