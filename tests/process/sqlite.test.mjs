@@ -62,7 +62,7 @@ test('the SQL example does not start on a database that was copied into its dire
   mkdirSync(join(cwd, 'copied/a/sql'), { recursive: true })
   await runSql('copied/a/sql/state.db', 'CREATE TABLE old AS SELECT 7 AS n')
   const ports = await freePorts(6)
-  const settings = ['DATA=copied', `HTTP_PORTS=${ports.slice(0, 3)}`, `PEER_PORTS=${ports.slice(3)}`]
+  const settings = ['DATA=copied', 'BALSA_INSECURE=true', `HTTP_PORTS=${ports.slice(0, 3)}`, `PEER_PORTS=${ports.slice(3)}`]
   const { code, err } = await execute('env', [...settings, 'node', 'server.mjs', 'a'], { cwd })
   assert.equal(code, 1)
   assert.match(err, /no applied index.*import\.mjs/)
