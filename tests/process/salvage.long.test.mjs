@@ -55,9 +55,9 @@ for (const [name, write] of Object.entries(writers)) {
     assert.match((await balsactl('doctor', '--data-dir', dataDir)).output, /balsactl salvage/)
     const stamps = () => readdirSync(dataDir, { recursive: true }).map((file) => [file, statSync(join(dataDir, file)).ctimeMs])
     const [before, file] = [stamps(), `${dataDir}.snapshot`]
-    const { exitCode, output } = await balsactl('salvage', file, '--data-dir', dataDir)
+    const { exitCode, output } = await balsactl('salvage', '--without-users', file, '--data-dir', dataDir)
     assert.deepEqual([exitCode, output.match(/^lost: .*/gm), stamps()], [0, [`lost: the key "${lost}"`], before], output)
-    assert.match((await balsactl('salvage', file, '--data-dir', dataDir)).output, /exists/)
+    assert.match((await balsactl('salvage', '--without-users', file, '--data-dir', dataDir)).output, /exists/)
 
     const error = await openStore({ dataDir }).then(
       (store) => store.get(lost).then(assert.fail, () => store.stopped),
