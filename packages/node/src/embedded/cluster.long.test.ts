@@ -147,8 +147,8 @@ it('writes an owner-only backup that restores to a single node and then grows in
 
 it.each([
   [{ secret: 'short' }, 'secret'],
-  [{ secret: undefined, listen: '0.0.0.0:1' }, 'not loopback'],
-  [{ clientAddress: '127.0.0.1:1', clientListen: '0.0.0.0:1' }, 'not loopback'],
+  [{ secret: undefined, insecure: false }, 'peers are not authenticated'],
+  [{ secret: 's'.repeat(32), insecure: false, clientAddress: '127.0.0.1:1', clientListen: '0.0.0.0:1' }, 'not loopback'],
   [{ clientListen: '127.0.0.1:1' }, 'need clientAddress'],
   [{ secret: undefined, tls: {} as never }, 'needs ca, cert and key'],
   [{ id: 'x' }, 'does not list'],
