@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { dialerFor } from '@balsa/host/internal'
 import { until } from '../support/local-cluster.mjs'
 import { appDirectory } from './apps.mjs'
 
@@ -209,7 +210,7 @@ for (const [kind, open] of Object.entries(STORES)) {
 }
 
 test('a client from balsa/client follows the rule, and keeps its class and spies', LIMIT, async (context) => {
-  const [{ Client }, { crc32, dialerFor, NodeClock, NodeRandom }] = await Promise.all([import('balsa/client'), import('balsa/host')])
+  const [{ Client }, { crc32, NodeClock, NodeRandom }] = await Promise.all([import('balsa/client'), import('balsa/host')])
   const { directory, members, keep } = await site(context)
   keep(await openStore({ dataDir: join(directory, 'a'), clientAddress: members.a }))
   const clock = new NodeClock()

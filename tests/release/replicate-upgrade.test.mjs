@@ -34,7 +34,8 @@ const commands = {
 const shared = { n: 0 }
 if (migrated.length > 0) options.migrations = Object.fromEntries(migrated.map((name) => [name, (state) => (state.mark = name)]))
 const initial = { counts: new Map(), first: shared, second: shared, ...fields }
-const app = await replicate({ ...options, timeoutMs: Infinity, initial, commands })
+// A member that lacks a migration goes on serving, so that its calls are routed to the other release.
+const app = await replicate({ ...options, refuseWhenOutdated: false, timeoutMs: Infinity, initial, commands })
 const calls = { ...app.commands, version: async () => app.status().clusterVersion, marked: () => app.read(({ mark }) => mark), close: app.close }
 calls.added = () => app.read(({ added }) => added)
 calls.backup = () => app.backup('state.backup')

@@ -25,7 +25,7 @@ it('warns of a long wait, and again whenever its reason changes, but at most eve
 })
 
 it.each([
-  ['a single node', repairsAsWarnings, ['warn repair', 'warn touched-file', 'error lost-writes', 'warn early-compaction']],
+  ['a single node', repairsAsWarnings, ['warn repair', 'warn touched-file', 'warn early-compaction']],
   ['a cluster member', errorsAsWarnings, [...Object.values(StorageEvent).map((event) => `error ${event} {}`), 'warn early-compaction']],
 ])('the default logger of %s chooses its warnings by their event, not their text', (_, create, expected) => {
   const warnings: string[] = []

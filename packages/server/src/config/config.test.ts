@@ -212,6 +212,7 @@ describe('flags', () => {
 
   it("accepts every flag's default when it is passed explicitly", () => {
     const withDefaults = FLAG_NAMES.flatMap((name) => (FLAGS[name].default !== undefined ? [`--${name}=${FLAGS[name].default}`] : []))
-    expect(parseConfig(withDefaults, {})).toEqual(parseConfig([], {}))
+    // An explicit --initial-cluster-state new asks for etcd's rule, by which a majority bootstraps.
+    expect(parseConfig(withDefaults, {})).toEqual({ ...parseConfig([], {}), waitForAllMembersMs: 0 })
   })
 })
