@@ -47,6 +47,8 @@ class DeployRun {
   readonly #seed: number
   readonly #onTrace: ((line: string) => void) | null
   readonly #random: SeededRandom
+  /** Whether the program keeps the default of `refuseWhenOutdated`. */
+  readonly #refuses: boolean
   readonly #releases = new Map<number, number>()
   /** For each member, the length of the longest `calls` list that it has returned. */
   readonly #shown = new Map<number, number>()
@@ -59,6 +61,7 @@ class DeployRun {
     this.#onTrace = onTrace
     this.#seed = seed
     this.#random = new SeededRandom(seed)
+    this.#refuses = new SeededRandom(seed).fork().bool()
     this.size = this.#random.pick([3, 3, 5])
   }
 
@@ -87,7 +90,10 @@ class DeployRun {
 
   async #open(backup?: readonly Uint8Array[]): Promise<void> {
     const random = this.#random
-    const programAt = (member: number) => programOf(this.#releases.get(member) ?? 0, () => this.#simulation.processes.hang(member))
+    const programAt = (member: number) => ({
+      ...programOf(this.#releases.get(member) ?? 0, () => this.#simulation.processes.hang(member)),
+      refuseWhenOutdated: this.#refuses ? undefined : false,
+    })
     this.#shown.clear()
     this.#simulation = await simulate<State>(programAt, {
       seed: this.#seed,
@@ -143,7 +149,11 @@ class DeployRun {
         this.acknowledged.push(id)
         check(length as number)
       }
-      const failed = (error: unknown): void => this.#report(new Violation('serves-after-healing', `call ${id} failed: ${messageOf(error)}`))
+      const mayBeRefused = this.#refuses && this.#lacksMigration(member)
+      const failed = (error: unknown): void => {
+        if (mayBeRefused && error instanceof BalsaError && error.code === 'FEATURE_UNAVAILABLE') this.#hit('replicate refused old code')
+        else this.#report(new Violation('serves-after-healing', `call ${id} failed: ${messageOf(error)}`))
+      }
       calls.push(call.then(succeeded, failed))
       this.#readStale(member)
       if (at === partitionAt) cluster.partition(random.shuffle([...cluster.members]).slice(1))
@@ -152,6 +162,12 @@ class DeployRun {
     if (partitionAt >= 0) await cluster.advance(random.int(2000))
     cluster.heal()
     await this.#settle(Promise.all(calls))
+  }
+
+  /** Whether another member has a migration that this one lacks, and that is not compatible. */
+  #lacksMigration(member: number): boolean {
+    const own = this.#releases.get(member) ?? 0
+    return [...this.#releases.values()].some((release) => release > own && release % 2 === 0)
   }
 
   async #hang(): Promise<void> {
@@ -223,6 +239,8 @@ class DeployRun {
       lastIds.set(this.#callers.get(id), id)
       if (runner < caller) throw new Violation('code-fits-caller', `release ${runner} ran call ${id} of release ${caller}`)
       if (runner < needed) throw new Violation('code-fits-state', `release ${runner} ran call ${id} on the state of release ${needed}`)
+      if (caller < needed && this.#refuses)
+        throw new Violation('code-fits-state', `call ${id} of release ${caller} ran on the state of release ${needed}`)
       if (caller < needed) this.#hit('replicate called by old code')
     }
     const sorted = (ids: readonly number[]): string => [...ids].sort((a, b) => a - b).join()
