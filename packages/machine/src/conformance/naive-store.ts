@@ -70,6 +70,7 @@ export class NaiveStore {
   /** The lease that decides whether a deleted key counts as expired, by create revision and key. 0n if it never does. */
   lastLeases = new Map<string, bigint>()
   #keyClock: DowntimeClock | undefined
+  #keyClockTerm = 0
   /** The last reading at cluster version 8. */
   #wall: { readonly epoch: number; readonly offsetMs: number } | null = null
   #drawn = 0
@@ -140,6 +141,7 @@ export class NaiveStore {
   /** Takes a reading by the rule of cluster versions 3 to 7. Returns whether it is the first of its epoch. */
   #countDowntime(epoch: number, wallMs: number): boolean {
     const isFirst = this.#keyClock?.epoch !== epoch
+    this.#keyClockTerm = this.epoch?.term ?? 0
     const before = this.#keyClock?.downtimeMs ?? 0
     this.#keyClock = withOldReading(this.#keyClock, epoch, wallMs, this.timeMs, this.clusterVersion)
     if (!isFirst) return false
@@ -325,8 +327,14 @@ export class NaiveStore {
     this.leases = [...this.leases.filter((lease) => lease.id !== id), this.#leaseUntil(id, ttlMs, this.timeMs + ttlMs)]
   }
 
+  #knowsWallTime(): boolean {
+    if (this.epoch === null) return false
+    const isRaised = hasRule(this.clusterVersion, 'wallDeadlines') && this.#wall === null && this.#keyClockTerm === this.epoch.term
+    return (this.#wall ?? this.#keyClock)?.epoch === this.epoch.number - Number(isRaised)
+  }
+
   #leaseUntil(id: bigint, ttlMs: number, deadlineMs: number): NaiveLease {
-    const countsDowntime = isKeyLease(id) && this.epoch !== null && (this.#wall ?? this.#keyClock)?.epoch === this.epoch.number
+    const countsDowntime = isKeyLease(id) && this.#knowsWallTime()
     if (!countsDowntime || this.#wall === null) return { id, ttlMs, deadlineMs, countsDowntime }
     const ends = { runningMs: deadlineMs, wallMs: deadlineMs + this.#wall.offsetMs, listedMs: deadlineMs }
     return { id, ttlMs, deadlineMs, countsDowntime, ends }

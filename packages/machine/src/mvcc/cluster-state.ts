@@ -60,6 +60,15 @@ export function isKeyClockSet({ keyClock, oldClock, epochs }: ClusterState): boo
   return clock !== undefined && clock.epoch === epochs.at(-1)?.number
 }
 
+/** Whether a new key can follow the wall clock. The raise to version 8 begins an epoch, but no time is missing in a term. */
+export function knowsWallTime(cluster: ClusterState): boolean {
+  if (isKeyClockSet(cluster)) return true
+  const { version, keyClock, oldClock, epochs } = cluster
+  const before = epochs.at(-2)
+  if (!hasRule(version, 'wallDeadlines') || keyClock !== undefined || before === undefined) return false
+  return before.number === oldClock?.epoch && before.term === epochs.at(-1)?.term
+}
+
 /** The newest epoch and the highest revision that a client has seen. */
 export interface HistoryPosition {
   readonly epoch: Pick<Epoch, 'number' | 'id'>

@@ -152,9 +152,17 @@ describe('a key from cluster version 7', () => {
     expect(remainingMs(restored, 'k')).toBe(4 * HOUR)
   })
 
+  it('counts an outage against a key that is written right after the raise', () => {
+    const machine = atVersion7()
+    machine.run(epoch(9, V8), expiring('new', HOUR))
+    machine.run(epoch(++machine.term, V8), reading(9 * HOUR, 3))
+    expect(liveKeys(machine)).toEqual(['k'])
+  })
+
   it('is not ended by the upgrade of a machine whose last reading was taken in 1970', () => {
     const machine = atVersion7()
-    machine.run(oldReading(-WALL, 2), epoch(++machine.term, V8), reading(7 * HOUR, 3))
+    machine.run(oldReading(-WALL, 2))
+    machine.run(epoch(++machine.term, V8), reading(7 * HOUR, 3))
     expect(remainingMs(machine, 'k')).toBe(7 * HOUR)
   })
 })

@@ -34,7 +34,7 @@ import type { VersionWriter } from './writer.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { valueLengthIn } from '../backend/sharing-batch.js'
 import { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
-import { type ClusterState, isKeyClockSet, shiftOf } from './cluster-state.js'
+import { type ClusterState, knowsWallTime, shiftOf } from './cluster-state.js'
 import { decodeHead } from './record.js'
 import { Expiry } from './expiry.js'
 import { deadlineAt } from './key-clock.js'
@@ -266,7 +266,7 @@ export class LeaseWrites {
   #set(id: bigint, ttlMs: number, deadlineMs: number, before?: StoredLease): StoredLease {
     this.#clock.set(deadlineMs)
     const { cluster } = this.#counters
-    if (!isKeyLease(id) || !isKeyClockSet(cluster)) return setLease(this.#batch, { id, ttlMs, deadlineMs, keyDeadline: undefined }, before)
+    if (!isKeyLease(id) || !knowsWallTime(cluster)) return setLease(this.#batch, { id, ttlMs, deadlineMs, keyDeadline: undefined }, before)
     const keyDeadline = cluster.keyClock && deadlineAt(deadlineMs, cluster.keyClock)
     return setLease(this.#batch, { id, ttlMs, deadlineMs: KEY_TIME + shiftOf(cluster) + deadlineMs, keyDeadline }, before)
   }

@@ -30,7 +30,6 @@ export class WallTimeGate {
   /** The latest term in which the time could not be logged, so that requests go on without it. */
   #failedTerm = 0
   #updating: Promise<void> | null = null
-  #isHolding = false
 
   /** Returns null if the member has no wall clock or runs no background duties. */
   static start(settings: ServiceSettings): WallTimeGate | null {
@@ -78,14 +77,15 @@ export class WallTimeGate {
     // Nothing may delay the renewal of a lock.
     if (command?.type === 'leaseKeepAlive' && !isKeyLease(command.lease)) return null
     // Later requests wait too, so that they stay in order.
-    if (this.#isHolding) return this.#updating
+    if (this.#updating !== null) return this.#updating
     const { hasJumped } = this
     if (!hasJumped && (this.isCounted || this.#failedTerm === replica.term)) return null
     if (this.#isStopped || replica.leaderId === null) return null
+    // After a jump, this member's state does not decide: it may lack an expiring key that another member has just acknowledged.
+    if (!hasJumped && !this.#dependsOnTime(command)) return null
     // A witness has no state, and the leader holds the writes that it relays.
-    this.#isHolding = this.#dependsOnTime(command) && !replica.status().configuration.witnesses.includes(replica.id)
-    if (this.#isHolding || hasJumped) this.#updating ??= this.#update()
-    return this.#isHolding ? this.#updating : null
+    if (!replica.status().configuration.witnesses.includes(replica.id)) this.#updating = this.#update()
+    return this.#updating
   }
 
   #dependsOnTime(command: Command | null): boolean {
@@ -119,9 +119,8 @@ export class WallTimeGate {
     if (hasFailed) this.#failedTerm = term
     // A jump during the update needs another one. Drift must not, or a slow update would never release its requests.
     const lastOffsetMs = ownOffsetMs(clock)
-    if (isDone || hasFailed) this.#checkedGapMs = this.#gapMs(lastOffsetMs - offsetMs > MAX_DRIFT_MS ? offsetMs : lastOffsetMs)
+    if (isDone || hasFailed) this.#checkedGapMs = this.#gapMs(Math.abs(lastOffsetMs - offsetMs) > MAX_DRIFT_MS ? offsetMs : lastOffsetMs)
     this.#updating = null
-    this.#isHolding = false
   }
 
   /** Resolves to null if the attempt is still running. Its success needs no timer, which a user's test may have replaced with the date. */
