@@ -416,7 +416,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.restart(away)
     await cluster.until(() => machineOf(leader).open === 1)
     await cluster.crash(away)
-    await cluster.until(() => machineOf(leader).open === 0)
+    await cluster.clock.until(() => machineOf(leader).open === 0, 70_000)
     await cluster.close()
   })
 
