@@ -16,7 +16,7 @@ const KINDS = {
 export const seedsUpTo = (count) => process.env['BALSA_SEED']?.split(',').map(Number) ?? Array.from({ length: count }, (_, at) => at + 1)
 
 /** Returns the first difference that the manual does not allow, with the plan up to its step, or null. */
-export async function findDifference({ load, loadBalsa, endpoint, maxSlackMs }, kind, seed) {
+export async function findDifference({ load, loadBalsa, endpoint }, kind, seed) {
   const { draw, run, compare } = KINDS[kind]
   const plan = draw(new SeededRandom(seed))
   // The first run decides how long each pause is, and the second repeats that.
@@ -24,7 +24,7 @@ export async function findDifference({ load, loadBalsa, endpoint, maxSlackMs }, 
   const ours = await inVirtualTime(await balsaSide(loadBalsa), (side) => run(plan, side, load, pausesMs))
   const startMs = performance.now()
   const theirs = await inVirtualTime(await redisSide(load, endpoint), (side) => run(plan, side, load, pausesMs))
-  const difference = compare(plan, ours, theirs, performance.now() - startMs, maxSlackMs)
+  const difference = compare(plan, ours, theirs, performance.now() - startMs)
   return difference && { ...difference, plan: { ...plan, steps: plan.steps.slice(0, difference.step + 1) } }
 }
 

@@ -219,9 +219,9 @@ function* differencesOf(ours, theirs, tolerances, path = []) {
 }
 
 /** Returns the first difference that is not allowed, or null. `realMs` is the time that has really passed in Valkey. */
-export function compareSessions(plan, ours, theirs, realMs, maxSlackMs = 1000) {
+export function compareSessions(plan, ours, theirs, realMs) {
   // DIFFERENCES.slack and DIFFERENCES.storedDate.
-  const slackMs = plan.storeOptions.exactExpiry ? 0 : maxSlackMs
+  const slackMs = plan.storeOptions.exactExpiry ? 0 : 1000
   const tolerances = { expires: slackMs, maxAge: slackMs, leftMs: slackMs + realMs }
   for (const step of plan.steps.keys()) {
     const [difference] = differencesOf(ours[step], theirs[step], tolerances)
