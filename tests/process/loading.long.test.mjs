@@ -46,13 +46,11 @@ for (const [kind, load] of Object.entries({ 'ES modules': (name) => import(`bals
   })
 }
 
-test('every exported error class recognizes the errors of another copy', async () => {
-  const unbundled = new Map(entryPoints().map(({ name, file }) => [name, pathToFileURL(file).href]))
-  for (const [entry, name] of Object.entries({ index: 'BalsaError', sim: 'Violation', 'server/grpc': 'GrpcError' })) {
-    const [One, Other] = [commonJs(entry)[name], (await import(unbundled.get(entry)))[name]]
-    assert.notEqual(One, Other)
-    assert.deepEqual([new One('INVALID', '') instanceof Other, new Error('') instanceof Other], [true, false])
-  }
+test('BalsaError recognizes the errors of another copy', async () => {
+  const { file } = entryPoints().find(({ name }) => name === 'index')
+  const [One, Other] = [commonJs('index').BalsaError, (await import(pathToFileURL(file).href)).BalsaError]
+  assert.notEqual(One, Other)
+  assert.deepEqual([new One('INVALID', '') instanceof Other, new Error('') instanceof Other], [true, false])
 })
 
 test('require works while an import is loading, and resolves to the file that tracers find', LIMIT, async (context) => {

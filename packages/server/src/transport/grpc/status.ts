@@ -1,16 +1,10 @@
 import { GrpcCode } from '@balsa/proto/grpc-code'
-import { isErrorNamed } from '@balsa/raft/internal'
 import type { MetadataEntry } from './metadata.js'
 
 export { GrpcCode }
 
 /** A call's failure status. The message is sent to the client. */
 export class GrpcError extends Error {
-  /** `instanceof` also holds for the errors of another copy of Balsa. */
-  static override [Symbol.hasInstance](value: unknown): boolean {
-    return Function.prototype[Symbol.hasInstance].call(this, value) || (this === GrpcError && isErrorNamed(value, 'GrpcError', 'trailers'))
-  }
-
   readonly code: GrpcCode
   /** The trailers that are sent with the status. */
   readonly trailers: readonly MetadataEntry[]
