@@ -87,6 +87,7 @@ test(`upgrade an embedded store of ${PREVIOUS}, and grow it`, async (t) => {
   )
   write('app.mjs', APP)
   await run('node old.mjs')
+  await run('export BALSA_SECRET=$(openssl rand -hex 32)')
   await startApps('node app.mjs a &', 41)
   await startApps('node app.mjs b & node app.mjs c &', 42, 43)
 })
