@@ -2,7 +2,7 @@ import { ServerConnection } from '@balsa/client/internal'
 import { CachingBackend, type ImmediateQuery, LocalBackend, type LocalChannel, SessionStore } from '@balsa/kv/internal'
 import type { KvAnswer } from '@balsa/machine/internal'
 import { BalsaError, crc32, SeededRandom } from '@balsa/raft'
-import { hasRule, READ_AT_ONCE } from '@balsa/raft/internal'
+import { READ_AT_ONCE } from '@balsa/raft/internal'
 import { checkHistory } from '../checker/check.js'
 import { type RegisterInput, registerModel } from '../checker/register.js'
 import { violate } from '../invariants/violate.js'
@@ -75,7 +75,7 @@ export class CacheWorkload implements ExclusiveWorkload {
       if (draw < 0.03 && local === null) return this.#missWrite(world, store, key, value)
       if (draw < 0.25) return this.#write(world, [key], { f: 'put', value }, () => store.put(key, value))
       if (draw < 0.35) return this.#write(world, keys, { f: 'delete' }, () => store.delete({ prefix }))
-      return draw < 0.45 ? this.#expire(world, members, store, key, EXPIRING + value) : this.#read(world, store, GROUPS.flatMap(keysOf))
+      return draw < 0.45 ? this.#expire(world, store, key, EXPIRING + value) : this.#read(world, store, GROUPS.flatMap(keysOf))
     }
   }
 
@@ -119,15 +119,12 @@ export class CacheWorkload implements ExclusiveWorkload {
   }
 
   /** Puts an expiring key, caches it, and reads it again right after its deadline. */
-  async #expire(world: World, members: KvMembers, store: SessionStore, key: string, value: string): Promise<void> {
-    // A new cluster rounds TTLs up to a second until all members have connected and its version has risen.
-    const isExact = members.serving.some(({ machine }) => hasRule(machine.clusterVersion, 'shortKeyTtls'))
+  async #expire(world: World, store: SessionStore, key: string, value: string): Promise<void> {
     const elections = world.coverage.count('elections won')
     const success = [...BACKLOG, key].map((each) => ({ type: 'put', key: each, value, ttlMs: each === key ? TTL_MS : TTL_MS - 1 }) as const)
     await this.#write(world, [key], { f: 'put', value }, () => store.transaction({ success }))
     const atMs = world.nowMs + TTL_MS + 1
-    if (isExact) this.#expiries.set(value, { atMs, elections })
-    else world.coverage.hit('cached key with a rounded TTL')
+    this.#expiries.set(value, { atMs, elections })
     for (let reads = 0; reads < 2; reads++) await this.#read(world, store, [key])
     await sleep(world, Math.max(0, atMs + 0.01 - world.nowMs))
     await this.#read(world, store, [key])

@@ -186,11 +186,4 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 702_746,
     reaches: ['fault wipe'],
   },
-  {
-    name: 'a short TTL before a new cluster has raised its version',
-    what: 'A false alarm: the cache workload expected a key to expire after 150 ms at a cluster version that rounds TTLs up to a second.',
-    profile: 'swarm',
-    seed: 692_655_557,
-    reaches: ['cached key with a rounded TTL'],
-  },
 ]
