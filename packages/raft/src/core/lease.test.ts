@@ -121,6 +121,14 @@ describe('a ReadIndex request from a follower', () => {
     follower.receive({ type: 'readIndexResponse', from: asMemberId(2), to: asMemberId(1), term: asTerm(1), request, index: 'OVERLOADED' })
     expect(follower.reads).toMatchObject([{ ref, refused: 'OVERLOADED', leaderId: 2 }])
   })
+
+  it('a follower with too many unconfirmed reads refuses with UNAVAILABLE, so that clients try another member', () => {
+    const follower = new IsolatedCore({ maxPendingReads: 1 })
+    follower.receive(heartbeatFrom(2, 1))
+    read(follower)
+    const ref = read(follower)
+    expect(follower.reads).toMatchObject([{ ref, refused: 'UNAVAILABLE' }])
+  })
 })
 
 describe('concurrent reads', () => {

@@ -28,7 +28,8 @@ export function readOnFollower(state: CoreState, ref: number): void {
   if (state.leaderId === null) {
     state.effects.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
   } else if (state.reads.pending >= state.options.maxPendingReads) {
-    state.effects.readOutcome({ ref, refused: 'OVERLOADED', leaderId: state.leaderId })
+    // A follower that hears the leader but cannot reach it stays full. OVERLOADED would keep its clients from trying another member.
+    state.effects.readOutcome({ ref, refused: 'UNAVAILABLE', leaderId: state.leaderId })
   } else {
     state.reads.addForwarded(ref)
     requestReadIndex(state)

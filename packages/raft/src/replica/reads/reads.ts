@@ -150,7 +150,7 @@ export class ReadTable {
       if (reads === undefined) continue
       this.#submitted.delete(outcome.ref)
       if ('refused' in outcome) {
-        const error = refusalError(outcome.refused, outcome.leaderId, describe)
+        const error = outcome.refused === 'UNAVAILABLE' ? unconfirmed() : refusalError(outcome.refused, outcome.leaderId, describe)
         for (const read of reads) this.fail(read, error)
       } else {
         this.#confirmed.push({ index: outcome.index, reads, passed: 0 })
@@ -206,3 +206,6 @@ export class ReadTable {
 
 /** The key of a replica's synchronous linearizable read. It is a symbol so that it stays out of the public API. */
 export const READ_AT_ONCE: unique symbol = Symbol('readAtOnce')
+
+const unconfirmed = (): BalsaError =>
+  new BalsaError('UNAVAILABLE', "too many of this member's reads wait for the leader to confirm them", { hint: 'Ask another member.' })

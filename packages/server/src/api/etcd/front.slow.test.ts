@@ -238,6 +238,8 @@ describe('health', () => {
     expect(await health()).toMatchObject([503, expect.anything()])
     vi.spyOn(store, 'status').mockReturnValue({ ...status, members: [own] })
     expect(await health()).toEqual([200, ''])
+    store.failure = new BalsaError('UNAVAILABLE', 'the leader confirms no read')
+    expect(await health()).toMatchObject([503, expect.anything()])
     store.failure = new BalsaError('NO_LEADER', 'nobody leads')
     expect(await health()).toMatchObject([503, expect.stringContaining('no leader')])
     store.failure = null

@@ -1,6 +1,6 @@
 /** etcd's health pages: `/health`, and the named checks of `/livez` and `/readyz`. */
 import { type KvStats, saysFull } from '@balsa/machine/internal'
-import { BalsaError } from '@balsa/raft'
+import { isWitnessRefusal } from '@balsa/raft/internal'
 import { statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
 
@@ -67,8 +67,8 @@ export class HealthChecks {
     try {
       return check((await this.#member.store.readWithAge({ type: 'stats' }, { consistency, untilMs: this.#member.untilMs() })).answer)
     } catch (error) {
-      // A witness has no data, so its read fails with UNAVAILABLE. That counts as a pass: a quorum has confirmed the read by then.
-      return this.#member.isWitness && error instanceof BalsaError && error.code === 'UNAVAILABLE' ? null : statusOfError(error).message
+      // A witness has no data, so its read fails. That counts as a pass: a quorum has confirmed the read by then.
+      return this.#member.isWitness && isWitnessRefusal(error) ? null : statusOfError(error).message
     }
   }
 }
