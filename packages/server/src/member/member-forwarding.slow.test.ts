@@ -74,9 +74,6 @@ describe('forwarding between real members', () => {
     await cluster.ready()
     const follower = cluster.follower()
     const rounds = (): number => cluster.leader().metrics.messagesReceived.get({ type: 'readIndexRequest' })
-    // A new member's first request after the leader has logged the wall time confirms that time, with one round.
-    await eventually(async () => /^balsa_downtime_counted 1$/m.test(await (await fetch(`http://${follower.clientAddress}/metrics`)).text()))
-    await post(follower, 'kv/range', { key: 'aw==' })
     const before = rounds()
     for (let version = 1; version <= 10; version++) {
       await post(follower, 'kv/put', { key: 'aw==' })

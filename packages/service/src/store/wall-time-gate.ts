@@ -27,6 +27,8 @@ export class WallTimeGate {
   #isStopped = false
   /** The offset of this member's wall clock minus the log's, when the log was last brought up to date. */
   #checkedGapMs: number
+  /** Whether the log had no wall time yet at that point. Its first one is no jump. */
+  #awaitsFirstTime: boolean
   /** The latest term in which the time could not be logged, so that requests go on without it. */
   #failedTerm = 0
   #updating: Promise<void> | null = null
@@ -41,7 +43,8 @@ export class WallTimeGate {
     const { replica, clock } = settings
     this.#settings = settings
     this.#log = new WallTimeLog(settings)
-    this.#checkedGapMs = this.#gapMs(ownOffsetMs(clock))
+    this.#awaitsFirstTime = settings.machine.wallOffsetMs === null
+    this.#checkedGapMs = ownOffsetMs(clock) - (settings.machine.wallOffsetMs ?? 0)
     this.#handler = replica.handlePeerCalls(METHOD, async () => Uint8Array.of(Number(await this.#log.check(MIN_JUMP_MS))))
     void replica.closed.then(() => this.stop())
   }
@@ -60,11 +63,17 @@ export class WallTimeGate {
   /** Whether this member's wall clock has jumped and the log's has not, or the reverse. It reads the clocks, and needs no timer. */
   get hasJumped(): boolean {
     const { clock, machine } = this.#settings
-    return Math.abs(this.#gapMs(ownOffsetMs(clock)) - this.#checkedGapMs) > MIN_JUMP_MS && hasRule(machine.clusterVersion, 'wallDeadlines')
+    const gapMs = this.#gapMs(ownOffsetMs(clock))
+    return Math.abs(gapMs - this.#checkedGapMs) > MIN_JUMP_MS && hasRule(machine.clusterVersion, 'wallDeadlines')
   }
 
   #gapMs(offsetMs: number): number {
-    return offsetMs - (this.#settings.machine.wallOffsetMs ?? 0)
+    const loggedMs = this.#settings.machine.wallOffsetMs
+    if (this.#awaitsFirstTime && loggedMs !== null) {
+      this.#awaitsFirstTime = false
+      this.#checkedGapMs -= loggedMs
+    }
+    return offsetMs - (loggedMs ?? 0)
   }
 
   get unloggedMs(): number {
