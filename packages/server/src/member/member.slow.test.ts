@@ -84,7 +84,8 @@ describe('three members', () => {
     const rounds = () => follower.metrics.messagesSent.get({ type: 'readIndexRequest', lane: 'control' })
     const before = rounds()
     made.send(frames(...Array.from({ length: 500 }, (_, at) => get(at + 1, 'a'))))
-    await made.until(() => made.responses.length === 501)
+    // The member may also announce the new cluster's epoch.
+    await made.until(() => made.responses.filter(({ type }) => type === 'value').length === 500)
     expect(rounds() - before).toBeGreaterThan(0)
     expect(rounds() - before).toBeLessThan(20)
   })
