@@ -33,8 +33,9 @@ const get = (id: number, key: string, consistency: 'linearizable' | 'stale' = 'l
 async function ask(made: RawClient, request: ClientRequest) {
   const before = made.responses.length
   made.send(frames(request))
-  await made.until(() => made.responses.length > before)
-  return made.responses[before]
+  const response = () => made.responses.slice(before).find(({ type }) => type !== 'cluster')
+  await made.until(() => response() !== undefined)
+  return response()
 }
 
 const http = async (member: Member, path: string) => {
