@@ -17,8 +17,8 @@
  * write fails (chain-link.ts). It then waits again, and so it counts as not sent until it has ended.
  *
  * Ann's update can lose to other processes until its deadline. Bob's put is then stuck (stuck-writes.ts), and is *set aside* unless the
- * order is strict. Later writes wait for it only if they share a key or a synchronous run of code with it. So Cy's goes out if it comes
- * from another request, and is set aside too if Bob's code has made it right after his own.
+ * order is strict. Later writes wait for it only if they share a key or a synchronous run of code with it. So Cy's write is sent if it
+ * comes from another request. It waits if Bob's code made it in the same synchronous run as his put.
  *
  * A call waits only for earlier calls, so they cannot deadlock. But an update's function may await a later call. Reads and writes therefore
  * pass a function that waits (pending-updates.ts), and paused-functions.ts handles a function that awaits an update.
