@@ -1,6 +1,7 @@
 /** Faults that a member of the minority keeps for a whole majority phase (invariants/majority.ts). */
 import type { Link } from '../network/sim-network.js'
 import type { SimMember } from '../world/sim-member.js'
+import type { ConditionName } from './conditions.js'
 import { type Arena, leaderOf } from './fault.js'
 
 export interface Minority {
@@ -47,6 +48,7 @@ export const LASTING_FAULTS = {
   oneHealthy: ({ arena, members, contact }, victim) =>
     linksOf(arena, victim, (other) => other === contact || members.includes(other)).both.forEach(cut),
   wrongMtu: ({ arena }, victim) => linksOf(arena, victim).both.forEach(loseLarge),
+  wrongMtuOutbound: ({ arena }, victim) => linksOf(arena, victim).outbound.forEach(loseLarge),
   starved: ({ arena }, victim) => {
     for (const link of linksOf(arena, victim).outbound) link.isStarved = true
   },
@@ -70,6 +72,8 @@ export interface Situation {
   readonly size: number
   readonly leader?: LastingFaultName
   readonly follower?: LastingFaultName
+  /** The conditions of the majority's members. */
+  readonly conditions?: { readonly leader?: ConditionName; readonly follower?: ConditionName }
 }
 
 export const SITUATIONS: readonly Situation[] = [
@@ -81,4 +85,11 @@ export const SITUATIONS: readonly Situation[] = [
   { size: 3, follower: 'flaps' },
   { size: 5, leader: 'starved', follower: 'wrongMtu' },
   { size: 3, follower: 'wrongMtu' },
+  { size: 3, leader: 'wrongMtu', conditions: { follower: 'busyLoop' } },
+  { size: 3, leader: 'wrongMtuOutbound', conditions: { follower: 'unfit' } },
+  { size: 3, leader: 'wrongMtuOutbound' },
+  { size: 3, conditions: { leader: 'slowDisk', follower: 'cutLink' } },
+  { size: 3, conditions: { leader: 'unfit', follower: 'cutLink' } },
+  { size: 3, conditions: { leader: 'busyLoop', follower: 'shortOfSpace' } },
+  { size: 5, conditions: { leader: 'slowDisk', follower: 'distant' } },
 ]

@@ -1,7 +1,7 @@
 /**
  * The majority phase, between the faults and their healing, after TigerBeetle's liveness mode. It picks a minority without which the
- * cluster can work, heals the other members and their links, and freezes the minority's faults. It then adds lasting ones. The majority
- * must serve.
+ * cluster can work, heals the other members and their links, and freezes the minority's faults. It then adds lasting ones. In half of the
+ * seeds, members of the majority get a pair of conditions too (faults/conditions.ts). The majority must serve, and leadership must settle.
  *
  * It leaves out what Raft cannot serve (`Survival`), and a minority that is only slow, because a slow leader may stay.
  */
@@ -9,13 +9,16 @@ import { Client } from '@balsa/client'
 import type { ClientOptions } from '@balsa/client/internal'
 import { BalsaError, type Configuration } from '@balsa/raft'
 import { bytesOf } from '../clients/direct-client.js'
+import { CONDITIONS, type ConditionName, noticedWithinMs, repeat, slownessOf } from '../faults/conditions.js'
 import { CRASH_LOOP_MS, LASTING_FAULTS, type LastingFaultName } from '../faults/lasting-faults.js'
+import { type Roles, pickRoles } from '../faults/majority-roles.js'
 import type { Nemesis } from '../faults/nemesis.js'
 import { describeMembers } from '../swarm/convergence.js'
 import type { KvMembers } from '../world/kv-members.js'
 import type { SimMember } from '../world/sim-member.js'
 import { holdsWithin, outcomeWithin } from '../world/waiting.js'
 import { memberOf, type World } from '../world/world.js'
+import type { ElectionSafety } from './election-safety.js'
 import { violate } from './violate.js'
 
 /** Each step must succeed within this time, which covers the cool-down of automatic transfers, plus this many election timeouts. */
@@ -30,27 +33,38 @@ const LEASE_MS = 1000
 const KEY = 'majority'
 /** Exceeds the MTU of `wrongMtu`. */
 const LARGE_VALUE = new Uint8Array(1500)
+const NEED_LINK_TEST: readonly LastingFaultName[] = ['wrongMtu', 'wrongMtuOutbound', 'starved']
 const PERIODIC: readonly LastingFaultName[] = ['flaps', 'crashLoop']
+
+interface Surroundings {
+  readonly members: KvMembers
+  readonly elections: Pick<ElectionSafety, 'terms'>
+  readonly clientOptions: () => ClientOptions
+}
 
 class MajorityPhase {
   readonly #nemesis: Nemesis
   readonly #world: World
   readonly #members: KvMembers
   readonly #minority: readonly SimMember[]
+  readonly #conditions: Roles['conditions']
+  readonly #elections: Surroundings['elections']
   readonly #client: Client
   readonly #attemptMs: number
   readonly #faults: LastingFaultName[] = []
 
-  constructor(nemesis: Nemesis, members: KvMembers, minority: readonly SimMember[], options: ClientOptions) {
+  constructor(nemesis: Nemesis, { minority, conditions }: Roles, { members, elections, clientOptions }: Surroundings) {
     this.#nemesis = nemesis
     this.#world = nemesis.world
     this.#members = members
     this.#minority = minority
+    this.#conditions = conditions
+    this.#elections = elections
     this.#attemptMs = Math.max(MIN_ATTEMPT_MS, nemesis.plan.core.electionTimeoutMs)
     // The client starts at a member of the minority.
     const endpoints = [...minority.slice(-1), ...this.#majority].map(({ id }) => `m${id}:client`)
     const times = { attemptTimeoutMs: this.#attemptMs, connectTimeoutMs: 2 * this.#attemptMs, deadlineMs: this.#ttlMs }
-    this.#client = Client.open({ ...options, ...times, endpoints, sessionTtlMs: BOUND_MS })
+    this.#client = Client.open({ ...clientOptions(), ...times, endpoints, sessionTtlMs: BOUND_MS })
   }
 
   get #majority(): SimMember[] {
@@ -80,6 +94,54 @@ class MajorityPhase {
   }
 
   async run(): Promise<void> {
+    const endConditions = await this.#addConditions()
+    await this.#serveAndSettle()
+    await this.#eventually('expire a lease', async () =>
+      (await this.#client.get(KEY)) === null ? null : Promise.reject(new Error('it lives')),
+    )
+    await this.#eventually('serve on each of its members', () => this.#useOnAll(this.#entitled()))
+    // The second handover starts from another member, which may order its peers differently.
+    for (let count = 0; count < 2; count++) await this.#handOver()
+    await this.#replace()
+    endConditions()
+    await outcomeWithin(this.#world, this.#ttlMs, this.#client.close())
+    this.#world.coverage.hit('majority phase')
+  }
+
+  /** Begins the conditions, and waits until their members have noticed them. Returns the function that ends them. */
+  async #addConditions(): Promise<() => void> {
+    if (this.#conditions.length === 0) return () => undefined
+    const { world, plan } = this.#nemesis
+    const ends = this.#conditions.map(({ name, member, other }) => {
+      world.coverage.hit(`condition ${name}`)
+      world.trace.add(world.nowMs, member.id, `condition ${name}`, name === 'cutLink' ? other.id : 0)
+      return CONDITIONS[name](this.#nemesis, member, other)
+    })
+    if (this.#has('slowDisk')) ends.push(this.#keepWriting())
+    // A follower has few timers, so a busy one counts as slow only by chance. A known situation waits for that.
+    await holdsWithin(world, noticedWithinMs(plan) * (plan.situation !== undefined && this.#has('busyLoop') ? 3 : 1), () => false)
+    return () => {
+      for (const end of ends) end()
+    }
+  }
+
+  #has(condition: ConditionName): boolean {
+    return this.#conditions.some(({ name }) => name === condition)
+  }
+
+  /** A disk counts as slow only while it is written to in every window. */
+  #keepWriting(): () => void {
+    let isWriting = false
+    const written = (): void => void (isWriting = false)
+    return repeat(this.#nemesis, () => {
+      if (!isWriting) this.#client.put(`${KEY} load`, '').then(written, written)
+      isWriting = true
+      return slownessOf(this.#nemesis.plan).windowMs / 2
+    })
+  }
+
+  async #serveAndSettle(): Promise<void> {
+    const { plan } = this.#nemesis
     // Each attempt takes another lock, because an abandoned one may still succeed.
     const lock = () => this.#eventually('take a lock', () => this.#client.lock(`${KEY} ${this.#world.nowMs}`, { ttlMs: this.#ttlMs }))
     const commitIndex = Math.max(...this.#world.members.map(({ life }) => life?.core?.commitIndex ?? 0))
@@ -87,28 +149,42 @@ class MajorityPhase {
     const isCaughtUp = this.#isCaughtUp(commitIndex)
     let term = this.#leader?.life?.core?.term
     this.#addFaults()
+    const termsBefore = this.#elections.terms
     await this.#eventually('commit a large write', () => this.#client.put(KEY, LARGE_VALUE))
     await this.#eventually('grant a lease', async () => this.#client.put(KEY, '', { lease: (await this.#client.grantLease(LEASE_MS)).id }))
-    // One term must outlast the lock's TTL and any periodic fault. A lock may be lost to a failover, under a leader of the minority, or
-    // while the quorum waits for a member to catch up.
-    const steadyMs = Math.max(this.#ttlMs, this.#faults.includes('crashLoop') ? CRASH_LOOP_MS : 0)
+    // One term must outlast the lock's TTL, any periodic fault, and the pause before an automatic transfer. A lock may be lost to a
+    // failover, under a leader of the minority, or while the quorum waits for a member to catch up.
+    const pauseMs = this.#conditions.length === 0 ? 0 : slownessOf(plan).coolDownMs + 2 * noticedWithinMs(plan)
+    const steadyMs = Math.max(this.#ttlMs, pauseMs, this.#faults.includes('crashLoop') ? CRASH_LOOP_MS : 0)
+    const maxChanges = this.#configuration?.members.length ?? this.#world.members.length
+    const isPeriodic = this.#faults.some((name) => PERIODIC.includes(name))
     const hasChanged = (): boolean => term === undefined || this.#leader?.life?.core?.term !== term
-    const untilMs = this.#world.nowMs + this.#boundMs
+    const untilMs = this.#world.nowMs + this.#boundMs + maxChanges * pauseMs
     while (await holdsWithin(this.#world, steadyMs, () => hasChanged() || held.signal.aborted)) {
       if (isCaughtUp && !hasChanged() && this.#majority.some((member) => member === this.#leader))
         violate(this.#world, 'majority-keeps-locks', this.#explain('keep a held lock'))
       if (this.#world.nowMs > untilMs) violate(this.#world, 'majority-settles', this.#explain(`keep one leader for ${steadyMs} ms`))
+      if (!isPeriodic && this.#elections.terms - termsBefore > maxChanges)
+        violate(this.#world, 'majority-settles', this.#explain(`settle within ${maxChanges} changes of leader`))
       held.release().catch(() => undefined)
       held = await lock()
       term = this.#leader?.life?.core?.term
     }
-    await this.#eventually('expire a lease', async () =>
-      (await this.#client.get(KEY)) === null ? null : Promise.reject(new Error('it lives')),
-    )
-    await this.#eventually('serve on each of its members', () => this.#useOnAll(this.#entitled()))
-    await this.#replace()
-    await outcomeWithin(this.#world, this.#ttlMs, this.#client.close())
-    this.#world.coverage.hit('majority phase')
+    if (!isPeriodic) this.#world.coverage.hit(`majority settles after ${this.#elections.terms - termsBefore} changes`)
+  }
+
+  /** A handover without a target, as at a close, must avoid a member that knows that its network is faulty. */
+  async #handOver(): Promise<void> {
+    const leader = this.#leader
+    const faulty = this.#minority.filter(({ life }) => life?.replica?.status().networkFault !== undefined)
+    const hasSuccessor = this.#entitled().some((member) => member !== leader)
+    const replica = leader?.life?.replica ?? null
+    if (replica === null || faulty.length === 0 || !hasSuccessor || this.#has('cutLink')) return
+    const { value: target } = await outcomeWithin(this.#world, this.#ttlMs, replica.transferLeadership())
+    if (faulty.some(({ id }) => id === target))
+      violate(this.#world, 'majority-serves', this.#explain(`not hand over to member ${target}, which reports a network fault`))
+    this.#world.coverage.hit('majority hands over beside a faulty member')
+    await this.#eventually('commit a large write after a handover', () => this.#client.put(KEY, LARGE_VALUE))
   }
 
   #isCaughtUp(index: number): boolean {
@@ -124,7 +200,7 @@ class MajorityPhase {
     const mayBePeriodic = this.#minority.length === 1 || plan.slowness.coolDownMs === undefined
     // Members of the first release cannot test their links.
     const isUsable = (name: LastingFaultName): boolean =>
-      PERIODIC.includes(name) ? mayBePeriodic : plan.service?.upgrade !== true || (name !== 'wrongMtu' && name !== 'starved')
+      PERIODIC.includes(name) ? mayBePeriodic : plan.service?.upgrade !== true || !NEED_LINK_TEST.includes(name)
     // Job workers keep writing, and would fill the window of a starved connection with large batches.
     const names = (Object.keys(LASTING_FAULTS) as LastingFaultName[]).filter((name) => name !== 'starved' || plan.profile !== 'jobs')
     const drawable = names.filter(isUsable)
@@ -149,7 +225,11 @@ class MajorityPhase {
     const voters = this.#configuration?.voters ?? []
     const isLinked = (id: number): boolean => network.link(leaderId, id).cuts.size + network.link(id, leaderId).cuts.size === 0
     const healthy = this.#majority.filter(({ id }) => voters.includes(id))
-    const mayStay = voters.filter(isLinked).length > healthy.length || this.#nemesis.plan.service?.upgrade === true
+    // Beside a cut link, only a third voter with data can reach all of them.
+    const ends = this.#conditions.flatMap(({ name, member, other }) => (name === 'cutLink' ? [member, other] : []))
+    const hasBridge = healthy.some((member) => !member.isWitness && !ends.includes(member))
+    const mayMissOne = ends.length > 0 && (this.#minority.length > 0 || !hasBridge)
+    const mayStay = voters.filter(isLinked).length > healthy.length || mayMissOne || this.#nemesis.plan.service?.upgrade === true
     return healthy.filter(({ id, isWitness }) => !isWitness && (isLinked(id) || !mayStay))
   }
 
@@ -204,28 +284,19 @@ class MajorityPhase {
 
   #explain(what: string): string {
     const minority = `${this.#minority.map(({ id }) => `m${id}`).join(', ')} (${this.#faults.join(', ')})`
-    return `without ${minority}, the majority must ${what}: ${describeMembers(this.#world)}`
+    const conditions = this.#conditions.map(
+      ({ name, member, other }) => `${name} m${member.id}${name === 'cutLink' ? `-m${other.id}` : ''}`,
+    )
+    return `without ${minority}, and with [${conditions.join(', ')}], the majority must ${what}: ${describeMembers(this.#world)}`
   }
 }
 
-/** Picks the members that are already lost, and as many others as the cluster can do without. Most often the leader is among them. */
-function pickMinority({ world, plan, random, survival }: Nemesis): SimMember[] {
-  const { situation } = plan
-  const leaders = world.members.filter(({ life }) => life?.core?.role === 'leader')
-  const followers = random.shuffle(world.members.filter((member) => member.lives > 0 && !leaders.includes(member)))
-  if (situation !== undefined) return [...(situation.leader ? leaders : []), ...followers.slice(0, situation.follower ? 1 : 0)]
-  const minority = world.members.filter(({ lost }) => lost)
-  for (const member of [...(random.bool(0.7) ? leaders : []), ...followers])
-    if (!member.lost && survival.mayDoWithout([...minority, member])) minority.push(member)
-  return survival.mayDoWithout(minority) ? minority : []
-}
-
 /** Runs the phase, if the faults have left a healthy majority. The caller heals the cluster afterwards. */
-export async function checkMajority(nemesis: Nemesis, members: KvMembers, clientOptions: () => ClientOptions): Promise<void> {
+export async function checkMajority(nemesis: Nemesis, surroundings: Surroundings): Promise<void> {
   // Without pre-vote, a member of the minority can force elections forever (thesis, section 9.6).
   if (nemesis.plan.calm || nemesis.plan.core.preVote === false) return
-  const minority = pickMinority(nemesis)
-  if (minority.length === 0) return
-  nemesis.freeze(minority)
-  await new MajorityPhase(nemesis, members, minority, clientOptions()).run()
+  const roles = pickRoles(nemesis)
+  if (roles.minority.length + roles.conditions.length === 0) return
+  nemesis.freeze(roles.minority)
+  await new MajorityPhase(nemesis, roles, surroundings).run()
 }

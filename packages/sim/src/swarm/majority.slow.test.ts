@@ -4,9 +4,10 @@ import { runSeed } from './run-seed.js'
 
 it.each(SITUATIONS.map((situation, at) => [situation, at + 1] as const))(
   'a healthy majority serves beside %j',
-  async (_situation, seed) => {
+  async ({ leader, follower }, seed) => {
     const { violation, coverage } = await runSeed(seed, { profile: 'majority', globals: globalThis })
     expect(violation, `npm run sim -- --profile majority --replay ${seed}`).toBeNull()
-    expect(coverage).toMatchObject({ 'majority phase': 1, 'majority replaces a member': 1 })
+    expect(coverage['majority phase']).toBe(1)
+    if ((leader ?? follower) !== undefined) expect(coverage['majority replaces a member']).toBe(1)
   },
 )

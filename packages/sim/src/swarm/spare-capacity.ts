@@ -22,3 +22,9 @@ export function withSpareCapacity(plan: Plan): Plan {
   }
   return { ...plan, core: { ...core, ...enlarged } }
 }
+
+/** Whether the plan's messages are still large enough if each round trip takes `delayMs` longer. */
+export function hasSpareCapacity(plan: Plan, delayMs: number): boolean {
+  const delayed = { ...plan, network: { ...plan.network, delayMs: plan.network.delayMs + delayMs / 2 } }
+  return withSpareCapacity(delayed) === delayed
+}
