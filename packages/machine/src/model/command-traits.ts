@@ -2,7 +2,7 @@
 import { hasRule, LATEST_VERSION } from '@balsa/raft/internal'
 import type { Command, WriteCommand } from './command-types.js'
 import type { Txn, TxnOperation } from './txn.js'
-import { isWorkerKey, isWorkerLease } from './worker-writes.js'
+import { isWorkerLease, isWorkerPut } from './worker-writes.js'
 
 interface CommandTraits<Type> {
   /** A single write: it can carry a stamp, and its session records its result. */
@@ -51,7 +51,7 @@ const OPERATION_ADDS_DATA: Readonly<Record<Exclude<TxnOperation['type'], 'txn'>,
 
 /** Whether a full store refuses the operation at this cluster version. */
 export const operationAddsData = (operation: Exclude<TxnOperation, { readonly type: 'txn' }>, version: number): boolean =>
-  OPERATION_ADDS_DATA[operation.type] && !(operation.type === 'put' && hasRule(version, 'workerWrites') && isWorkerKey(operation.key))
+  OPERATION_ADDS_DATA[operation.type] && !(operation.type === 'put' && hasRule(version, 'workerWrites') && isWorkerPut(operation))
 
 /** Whether a full store refuses the command at this cluster version. For a transaction, the operations decide instead. */
 export const commandAddsData = (command: Command, version: number): boolean =>

@@ -22,10 +22,13 @@ export const queueKey = (prefix: Uint8Array, lease: bigint): Uint8Array => keyFr
 /** The leases of this client's locks and elections share their top 20 bits. They lie below the store's own ids and those of key leases. */
 const LOCK_LEASE_MARK = 0x2ba15n
 
+/** The lowest id whose top 20 bits are `mark`. */
+export const firstMarkedLease = (mark: bigint): bigint => mark << 44n
+
 /** Draws an id whose top 20 bits are `mark`. */
 export function drawMarkedLease(mark: bigint, random: Random): bigint {
   const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 22))
-  return (mark << 44n) | (bits() << 22n) | bits()
+  return firstMarkedLease(mark) | (bits() << 22n) | bits()
 }
 
 export const hasMark = (id: bigint, mark: bigint): boolean => id >> 44n === mark

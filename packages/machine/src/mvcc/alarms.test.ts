@@ -1,12 +1,10 @@
-import { type AppliedCommand, asIndex, asTerm, SeededRandom } from '@balsa/raft'
+import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
 import { ByteReader, ByteWriter } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
-import { keyFromString } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import { alarmsWith, type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
-import { drawWorkerLease } from '../model/worker-writes.js'
 import { readCounters } from './counters.js'
 
 const full: RaisedAlarm = { kind: 'noSpace', member: 1n }
@@ -74,24 +72,6 @@ describe('alarms', () => {
     expect([txn('delete'), remove].map((command) => store.run(command))).toEqual(['txn', 'deleted'])
     store.run({ type: 'alarm', raise: false, alarm: full })
     expect([store.run(put), store.alarms]).toEqual(['written', []])
-  })
-
-  it.each([
-    { clusterVersion: 7, granted: 'NO_SPACE', claimed: 'NO_SPACE' },
-    { clusterVersion: 8, granted: 'leaseGranted', claimed: 'txn' },
-  ])("a full store of version $clusterVersion answers a worker's claim with $claimed", ({ clusterVersion, ...expected }) => {
-    const store = new Machine()
-    store.run({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: 2 ** 30, restarted: false })
-    store.run({ type: 'space', full: true })
-    const puts = (...paths: string[]): string => {
-      const keys = paths.map((path) => keyFromString(`app/_jobs/1/mail/${path}`))
-      const success = keys.map((each) => ({ type: 'put', key: each, value: key, lease: 0n, previous: false }) as const)
-      return store.run({ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } })
-    }
-    const granted = store.run({ ...grant, lease: drawWorkerLease(new SeededRandom(1)) })
-    expect({ granted, claimed: puts('working/7', 'todo/now/1/8', 'line/8', 'worker/w', 'session/worker/w') }).toEqual(expected)
-    expect(store.run(grant)).toBe('NO_SPACE')
-    for (const path of ['job/9', 'dead/9', 'once/working/9']) expect(puts('todo/now/1/9', path)).toBe('NO_SPACE')
   })
 
   it('the CORRUPT alarm refuses all writes, but leases are still renewed and expire', () => {

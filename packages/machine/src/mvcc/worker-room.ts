@@ -1,0 +1,52 @@
+/**
+ * Bounds the number of keys and leases that a full store accepts from workers (model/worker-writes.ts). A stored token may be overwritten
+ * or moved, and may get a line, but no token is added. Workers' leases, and the keys on them, have a fixed limit.
+ */
+import type { TableReader } from '../backend/backend.js'
+import { type ByteString, keyToString } from '../backend/byte-string.js'
+import { valueLengthIn } from '../backend/sharing-batch.js'
+import { firstMarkedLease } from '../model/lease-ids.js'
+import type { TxnOperation } from '../model/txn.js'
+import { isWorkerLease, WORKER_LEASE_MARK, workerKeyOf } from '../model/worker-writes.js'
+import { leaseKey } from './table-keys.js'
+
+/** A process has a lease for each TTL that its workers use. */
+export const MAX_WORKER_LEASES = 4096
+/** A worker has two. */
+export const MAX_REGISTRATION_KEYS = 16_384
+
+const WORKER_LEASES = { from: leaseKey(firstMarkedLease(WORKER_LEASE_MARK)), to: leaseKey(firstMarkedLease(WORKER_LEASE_MARK + 1n)) }
+
+export const hasRoomForWorkerLease = (tables: TableReader): boolean =>
+  tables.keys('leases', WORKER_LEASES, MAX_WORKER_LEASES).length < MAX_WORKER_LEASES
+
+/** `operations` are all that a transaction will run. Each put among them has passed `isWorkerPut`. */
+export function hasRoomForWorkerPuts(tables: TableReader, operations: readonly TxnOperation[]): boolean {
+  const isStored = (key: Uint8Array): boolean => valueLengthIn(tables, 'current', keyToString(key)) > 0
+  const deletedTokens = new Set<ByteString>()
+  for (const operation of operations) {
+    if (operation.type !== 'delete' || operation.rangeEnd.length > 0) continue
+    const deleted = workerKeyOf(operation.key)
+    if (deleted?.kind === 'token' && isStored(operation.key)) deletedTokens.add(deleted.name)
+  }
+  const writtenTokens = new Set<ByteString>()
+  const lines: ByteString[] = []
+  let registrations = 0
+  for (const operation of operations) {
+    if (operation.type !== 'put') continue
+    const written = workerKeyOf(operation.key)
+    if (written?.kind === 'token') {
+      if (!isStored(operation.key) && !deletedTokens.delete(written.name)) return false
+      writtenTokens.add(written.name)
+    } else if (written?.kind === 'line') {
+      lines.push(written.name)
+    } else if (operation.lease !== null) {
+      if (!isWorkerLease(operation.lease)) return false
+      if (!isStored(operation.key)) registrations += 1
+    }
+  }
+  if (!lines.every((name) => writtenTokens.has(name))) return false
+  return (
+    registrations === 0 || tables.keys('leaseKeys', WORKER_LEASES, MAX_REGISTRATION_KEYS).length + registrations <= MAX_REGISTRATION_KEYS
+  )
+}
