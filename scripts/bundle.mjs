@@ -17,8 +17,10 @@ import { basename, dirname, join, sep } from 'node:path'
 import { linkEntries } from './bundle/chunks.mjs'
 import { writeCommonJs } from './bundle/commonjs.mjs'
 import { inlinedLibraries, isExternal } from './bundle/inlined.mjs'
+import { internalClasses } from './bundle/internal-classes.mjs'
 import { LATE_BUILTINS } from './bundle/late-builtins.mjs'
 import { LATE_CALLS } from './bundle/late-calls.mjs'
+import { plainFields } from './bundle/plain-fields.mjs'
 import { sharedWorker, writeWorker } from './bundle/worker.mjs'
 import { joinModules } from './join-modules.mjs'
 import { manifestOf } from './manifest.mjs'
@@ -29,14 +31,18 @@ const BUNDLE = join(BALSA, 'dist/bundle')
 const TYPES = join(BUNDLE, 'types')
 const OWN_ENTRIES = ['index', 'keyv', 'socket-io', 'express-session', 'express-rate-limit', 'fastify-session', 'fastify-rate-limit']
 
-/** The declaration files that the entry points import, directly or not. */
-function publicDeclarations() {
-  const modules = new Map(
+/** The compiled file of each `@balsa/NAME` and its subpaths. */
+const packageFiles = () =>
+  new Map(
     lowerPackages().flatMap((folder) => {
       const { name, exports } = manifestOf(folder)
       return Object.entries(exports).map(([path, target]) => [name + path.slice(1), join(folder, target.default)])
     }),
   )
+
+/** The declaration files that the entry points import, directly or not. */
+function publicDeclarations() {
+  const modules = packageFiles()
   const declarationsOf = (/** @type {string} */ file) => file.replace(/\.js$/, '.d.ts')
   const found = new Set(entryPoints().map(({ file }) => declarationsOf(file)))
   for (const file of found) {
@@ -108,6 +114,14 @@ function writeEntryTypes({ name, module }) {
   for (const extension of ['.d.ts', '.d.cts']) writeReexport(name + extension, `${name.includes('/') ? '..' : '.'}/${types}.js`)
 }
 
+/** Returns a function that tells whether a compiled file's class or type is hidden from applications. */
+export const findInternals = () =>
+  internalClasses({
+    folders: workspaces().map((folder) => join(folder, 'dist')),
+    entries: entryPoints().map(({ file }) => file),
+    packages: packageFiles(),
+  })
+
 async function writeLibraries() {
   const compiled = (/** @type {string} */ name) => join(BALSA, `dist/${name}.js`)
   const libraries = await inlinedLibraries()
@@ -117,7 +131,7 @@ async function writeLibraries() {
     {
       input: { ...entries, balsactl: compiled('bin/balsactl') },
       external: isExternal,
-      plugins: [libraries, sharedWorker(worker), LATE_BUILTINS, LATE_CALLS],
+      plugins: [libraries, sharedWorker(worker), LATE_BUILTINS, LATE_CALLS, plainFields(findInternals())],
     },
     {
       keyv: compiled('keyv'),

@@ -12,6 +12,7 @@ import { root } from '../processes.mjs'
 import { asAscii, requireNoCycle, toCommonJs } from './commonjs.mjs'
 import { isExternal } from './inlined.mjs'
 import { LATE_BUILTINS } from './late-builtins.mjs'
+import { plainFields } from './plain-fields.mjs'
 
 const COMPILED_LATE = ['./client-endpoint.js', './probe-port.js', './etcd-snapshot.js']
 /** Stands between the literals of two scripts. It cannot occur within one, where each backtick follows a backslash. */
@@ -87,7 +88,7 @@ export async function writeWorker(entry, libraries, folder) {
     input: entry,
     platform: 'node',
     external: isExternal,
-    plugins: [libraries, staticImports(COMPILED_LATE), LATE_BUILTINS],
+    plugins: [libraries, staticImports(COMPILED_LATE), LATE_BUILTINS, plainFields()],
     preserveEntrySignatures: false,
     experimental: NO_MODULE_COMMENTS,
   })
