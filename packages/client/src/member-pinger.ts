@@ -6,6 +6,7 @@
 import type { MemberStatus } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
 import type { ServerConnection } from './connection.js'
+import { WaitClock } from './wait-clock.js'
 
 /** The assumed minimum link speed, 4 Mbit/s. A command does not time out while it could still be in transit at this speed. */
 export const MIN_BYTES_PER_MS = 512
@@ -19,11 +20,8 @@ const MAX_UNANSWERED_CHECKS = 2
 /** A handshake takes several event-loop iterations. These checks take one each, and half an attempt timeout in all if the loop is free. */
 const HANDSHAKE_CHECKS = 10
 
-/** How long requests of one kind have waited since the last result of that kind. Overlapping waits count once. */
-interface Wait {
-  totalMs: number
-  untilMs: number
-}
+/** What a request waits for. Reads and writes are kept apart, because a follower whose forwarded writes are lost may still serve reads. */
+type Awaited = 'response' | 'read' | 'write'
 
 export class MemberPinger {
   readonly #connection: ServerConnection
@@ -34,8 +32,7 @@ export class MemberPinger {
   #watchTimer: Timer | null = null
   #handshakeTimer: Timer | null = null
   #leaveTimer: Timer | null = null
-  /** Kept apart, because a follower whose forwarded writes are lost may still serve reads. */
-  readonly #waits: Record<'read' | 'write', Wait> = { read: { totalMs: 0, untilMs: -Infinity }, write: { totalMs: 0, untilMs: -Infinity } }
+  readonly #waits = new WaitClock<Awaited>()
   /** When the client last left this member for the leader. */
   leftMs = -Infinity
   #respondedMs = -Infinity
@@ -75,21 +72,18 @@ export class MemberPinger {
   isUnservedFor(timeouts: number): boolean {
     // A forwarded command travels to the leader, and back in the log.
     const limitMs = Math.max(timeouts * this.#attemptTimeoutMs, (2 * this.#connection.commandBytes) / MIN_BYTES_PER_MS)
-    return Math.max(this.#waits.read.totalMs, this.#waits.write.totalMs) >= limitMs && !this.#connection.isReceiving
+    return Math.max(this.#waits.totalMs('read'), this.#waits.totalMs('write')) >= limitMs && !this.#connection.isReceiving
   }
 
-  served(kind: 'read' | 'write'): void {
-    this.#waits[kind].totalMs = 0
-    this.#waits[kind].untilMs = this.#clock.now()
+  resetWait(kind: Awaited): void {
+    this.#waits.reset(kind, this.#clock.now())
   }
 
-  /** Records that a request has had no result since `sinceMs`. The waits of calls with short deadlines add up. */
-  waited(kind: 'read' | 'write', sinceMs: number): void {
-    const wait = this.#waits[kind]
-    const nowMs = this.#clock.now()
-    wait.totalMs += Math.max(0, nowMs - Math.max(sinceMs, wait.untilMs))
-    wait.untilMs = nowMs
+  /** Records that a request has had no result since `sinceMs`, and returns the total wait. */
+  waited(kind: Awaited, sinceMs: number): number {
+    const totalMs = this.#waits.add(kind, sinceMs, this.#clock.now())
     if (this.isUnserved) this.#ping()
+    return totalMs
   }
 
   /** Calls `leave` unless the member serves within an attempt timeout. After a stall, a follower's results trail the leader's recovery. */
@@ -103,8 +97,8 @@ export class MemberPinger {
 
   left(): void {
     this.leftMs = this.#clock.now()
-    this.served('read')
-    this.served('write')
+    this.resetWait('read')
+    this.resetWait('write')
   }
 
   writeSent(): void {

@@ -1,10 +1,10 @@
 import { StallWarning } from '@balsa/kv/internal'
 import type { Clock, Random } from '@balsa/raft'
 import { BalsaError } from '@balsa/raft'
-import { AbandonedCalls } from '../abandoned-calls.js'
 import { type Login, LoginMemory } from '../login.js'
 import { ConnectionPool } from '../connection-pool.js'
 import { LeaderFinder } from '../leader-finder.js'
+import { WaitClock } from '../wait-clock.js'
 import type { GrpcCall, GrpcCallHandlers, GrpcCallOptions } from './grpc-call.js'
 import { type CallFilter, GrpcConnection } from './grpc-connection.js'
 import { GrpcCode } from '@balsa/proto/grpc-code'
@@ -53,7 +53,7 @@ export class GrpcChannel {
   readonly #options: GrpcChannelOptions
   readonly #finder: LeaderFinder
   readonly #connections: ConnectionPool<GrpcConnection>
-  readonly #abandoned = new AbandonedCalls(ABANDONED_MS)
+  readonly #waits = new WaitClock<string>()
   readonly #login: LoginMemory
   readonly #stall: StallWarning
   #filterFor: ((connection: GrpcConnection) => CallFilter) | null = null
@@ -103,7 +103,10 @@ export class GrpcChannel {
     const beganMs = this.#options.clock.now()
     const silent = (): number | null => this.#silent(connection, call, beganMs)
     const abandoned = (): void => {
-      if (this.#abandoned.add(endpoint, beganMs, this.#options.clock.now())) silent()
+      const nowMs = this.#options.clock.now()
+      if (this.#waits.add(endpoint, beganMs, nowMs) < ABANDONED_MS) return
+      this.#waits.reset(endpoint, nowMs)
+      silent()
     }
     return { call, endpoint, silent, abandoned, probe: () => connection.probe() }
   }
@@ -111,7 +114,7 @@ export class GrpcChannel {
   /** Records a successful response, which resets the backoff. */
   succeeded(endpoint: string, showsQuorum = true): void {
     this.#stall.responded(showsQuorum)
-    this.#abandoned.answered(endpoint)
+    this.#waits.reset(endpoint, this.#options.clock.now())
     this.#finder.succeeded(endpoint)
   }
 

@@ -1,8 +1,8 @@
 import { encodePutResponse } from '@balsa/proto/etcdserverpb'
 import { describe, expect, it } from 'vitest'
-import { AbandonedCalls } from './abandoned-calls.js'
 import { HEADER, ScriptedEtcd } from './etcd/scripted-etcd.test-support.js'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
+import { WaitClock } from './wait-clock.js'
 
 const SHORT = { deadlineMs: 200 }
 
@@ -14,10 +14,13 @@ async function failures(call: () => Promise<unknown>): Promise<number> {
 }
 
 it('counts overlapping waits once, ignores idle time, and starts again after a response', () => {
-  const calls = new AbandonedCalls(500)
-  expect([calls.add('a', 0, 300), calls.add('a', 0, 300), calls.add('a', 9000, 9100), calls.add('b', 9000, 9100)]).not.toContain(true)
-  calls.answered('a')
-  expect([calls.add('a', 9100, 9400), calls.add('a', 9400, 9600), calls.add('a', 9600, 9700)]).toEqual([false, true, false])
+  const waits = new WaitClock<string>()
+  waits.add('a', 0, 300)
+  expect(waits.add('a', 0, 300), 'an overlapping wait').toBe(300)
+  expect(waits.add('a', 9000, 9100), 'a wait after idle time').toBe(400)
+  expect(waits.add('b', 9000, 9100), 'another key').toBe(100)
+  waits.reset('a', 9200)
+  expect(waits.add('a', 9100, 9400), 'a wait that began before the response').toBe(200)
 })
 
 describe('a client whose deadlines are shorter than its attempt timeout', () => {
