@@ -149,6 +149,11 @@ export class Running {
     })
   }
 
+  /** @param {NodeJS.Signals} signal */
+  signal(signal) {
+    this.#child.kill(signal)
+  }
+
   /** @param {NodeJS.Signals} [signal] */
   async end(signal = 'SIGINT') {
     this.#child.kill(signal)

@@ -17,9 +17,9 @@ nft add rule ip mtu input ip saddr "$1" meta length gt 1400 drop`
 export async function startCluster(directory, commands) {
   const { hub, hosts } = await privateNetwork(directory, ['n0', 'n1', 'n2'])
   const initial = hosts.map(({ ip }, at) => `n${at}=http://${ip}:2380`).join(',')
-  for (const [at, host] of hosts.entries()) {
+  const processes = hosts.map((host, at) => {
     const [peer, client] = [`http://${host.ip}:2380`, `http://${host.ip}:2379`]
-    host.start([
+    return host.start([
       ...(commands[at] ?? []),
       ...['--name', `n${at}`, '--data-dir', join(directory, `n${at}`), '--initial-cluster', initial],
       ...[
@@ -33,7 +33,7 @@ export async function startCluster(directory, commands) {
         client,
       ],
     ])
-  }
+  })
   /** Returns the response's body, or '' after two seconds. @param {Host} host @param {string} path @param {object} [body] */
   const request = (host, path, body) => {
     const data = body === undefined ? [] : ['-d', JSON.stringify(body)]
@@ -69,5 +69,5 @@ export async function startCluster(directory, commands) {
     return null
   }
   const repair = () => Promise.all(hosts.map((host) => host.shell('nft flush ruleset')))
-  return { hub, hosts, leader, follower, request, put, status, dropLarge, breakLeader, repair }
+  return { hub, hosts, processes, leader, follower, request, put, status, dropLarge, breakLeader, repair }
 }

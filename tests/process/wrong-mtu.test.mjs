@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { BALSAD, until } from '../support/local-cluster.mjs'
 import { scratch } from './deployment.mjs'
 import { skip, startCluster } from './wrong-mtu.mjs'
@@ -45,6 +46,23 @@ test('a leader with a wrong MTU steps down, and is not ready until its network i
     timeoutMs: 60_000,
     intervalMs: 500,
   })
+})
+
+test('a leader with a wrong MTU steps down although a follower is busy', { skip }, async (t) => {
+  const { hosts, processes, leader, follower, breakLeader } = await startBalsa(t)
+  const busy = processes[hosts.findIndex((host) => host !== leader && host !== follower)]
+  assert.ok(busy)
+  // To the member, this looks like an event loop that is blocked for 170 ms at a time.
+  const blocking = setInterval(() => {
+    busy.signal('SIGSTOP')
+    setTimeout(() => busy.signal('SIGCONT'), 170)
+  }, 185)
+  t.after(() => clearInterval(blocking))
+  // The member needs five slow seconds in a row to report that it is slow.
+  await sleep(15_000)
+  const seconds = await breakLeader()
+  assert.ok(seconds !== null, 'writes resume')
+  t.diagnostic(`writes resumed after ${seconds.toFixed(1)} s`)
 })
 
 test('clients of a follower with a wrong MTU keep their locks', { skip }, async (t) => {
