@@ -3,7 +3,7 @@ import type { Member, MemberId } from '../base/types.js'
 
 /**
  * Which queue a message travels in. Each has a connection (or a queue) of its own, so that heart-beats and votes never wait
- * behind bulk appends, and appends never behind a snapshot.
+ * behind bulk appends, and appends never behind a snapshot or a large peer call.
  */
 export type Lane = 'control' | 'append' | 'snapshot'
 export const LANES: readonly Lane[] = ['control', 'append', 'snapshot']

@@ -1,4 +1,5 @@
 import { decodeMessage } from '@balsa/raft'
+import { isReplicaMessage } from '@balsa/raft/internal'
 import type { Link } from '../network/sim-network.js'
 import type { World } from '../world/world.js'
 
@@ -20,7 +21,7 @@ export class SnapshotLane {
     const { network, scheduler } = world
     const send = network.send.bind(network)
     network.send = (from, to, lane, message, incarnation) => {
-      const chunk = lane === 'snapshot' ? decodeMessage(message) : null
+      const chunk = lane === 'snapshot' && !isReplicaMessage(message) ? decodeMessage(message) : null
       if (chunk?.type !== 'installSnapshot') return send(from, to, lane, message, incarnation)
       const link = network.link(from, to)
       const waitMs = Math.max(0, (this.#freeAtMs.get(link) ?? 0) - world.nowMs)

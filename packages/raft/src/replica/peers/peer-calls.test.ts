@@ -3,7 +3,7 @@ import { BalsaError } from '../../base/errors.js'
 import { MESSAGE_TYPES } from '../../wire/message-codec.js'
 import { replicaMessageType } from '../../wire/replica-messages.js'
 import { forwardingCluster } from '../forwarding/forwarding.test-support.js'
-import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER, termBound } from './peer-calls.js'
+import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER, MAX_CONTROL_BYTES, termBound } from './peer-calls.js'
 import { bytesOf, textOf } from '../word-list.test-support.js'
 
 async function setUp() {
@@ -49,6 +49,49 @@ describe('calls between members', () => {
     const { cluster, callee, call } = await setUp()
     await cluster.crash(callee)
     expect(await call('any')).toBe('UNAVAILABLE')
+  })
+})
+
+describe('the lane of a call', () => {
+  /** `lanesOf` has the leader call a follower, which sends the request back. */
+  async function withEcho() {
+    const { cluster, leader, origin } = await forwardingCluster({ snapshots: { maxLogBytes: -1, trailingEntries: 0 } })
+    const lanesOf = async (bytes: number) => {
+      const lanes: Record<string, string> = {}
+      const removeFilter = cluster.network.addFilter(({ lane, message }) => {
+        const type = replicaMessageType(message)
+        if (type !== null && message.length >= bytes) lanes[type] = lane
+        return true
+      })
+      using _handler = cluster.member(origin.id).replica.handlePeerCalls('echo', (request) => request)
+      await cluster.run(leader.replica.callPeer(origin.id, 'echo', new Uint8Array(bytes)))
+      removeFilter()
+      return lanes
+    }
+    return { cluster, leader, origin, lanesOf }
+  }
+
+  it('is that of the heartbeats if it is small, and that of the snapshots if it is large', async () => {
+    const { lanesOf } = await withEcho()
+    expect(await lanesOf(1000)).toEqual({ call: 'control', callResponse: 'control' })
+    expect(await lanesOf(MAX_CONTROL_BYTES + 1)).toEqual({ call: 'snapshot', callResponse: 'snapshot' })
+  })
+
+  it("is that of the entries for the link check's large ping", async () => {
+    const { lanesOf } = await withEcho()
+    expect(await lanesOf(MAX_CONTROL_BYTES)).toMatchObject({ call: 'append' })
+  })
+
+  it('is that of the entries while the callee receives a snapshot', async () => {
+    const { cluster, leader, origin, lanesOf } = await withEcho()
+    await cluster.crash(origin)
+    for (const word of ['a', 'b', 'c']) await cluster.run(leader.replica.propose(bytesOf(word)))
+    const { index } = await cluster.run(leader.replica.takeSnapshot())
+    await cluster.until(() => leader.replica.status().firstIndex > index)
+    cluster.network.addFilter(({ from, lane }) => from !== leader.id || lane !== 'snapshot')
+    await cluster.restart(origin)
+    await cluster.until(() => leader.replica.status().peers.some(({ state }) => state === 'snapshot'))
+    expect(await lanesOf(2 * MAX_CONTROL_BYTES)).toEqual({ call: 'append', callResponse: 'snapshot' })
   })
 })
 
