@@ -62,6 +62,10 @@ const CHANGES: Record<string, Change> = {
     store.put(key, `${value}`, { ttlMs, previous: true }).then((result) => numberIn(written(result).previous)),
     swap(state, key, value),
   ],
+  'plain put with a TTL': ({ store, key, value, written }, state) => [
+    store.put(key, `${value}`, { ttlMs }).then((result) => written(result).version === 1),
+    swap(state, key, value) === undefined,
+  ],
   'put if absent': ({ store, key, value }, state) => [
     store.put(key, `${value}`, { ifAbsent: true }).then(
       () => true,
@@ -106,8 +110,17 @@ const CHANGES: Record<string, Change> = {
   },
 }
 
-/** The changes of one series. Updates alone form long rounds, and so do those that write, with the plain writes among them. */
-const MIXES = [/./, /./, /^update/, /^(update|update with a TTL|update whose.*|put|increment|touch)$/]
+/**
+ * The changes of one series. Updates alone form long rounds, and so do those that write, with the plain writes among them. Plain writes
+ * alone form batches.
+ */
+const MIXES = [
+  /./,
+  /./,
+  /^update/,
+  /^(update|update with a TTL|update whose.*|put|increment|touch)$/,
+  /^(put|plain put with a TTL|delete|increment.*|touch)$/,
+]
 
 const listed = (entries: readonly (readonly [string, Value])[]): State =>
   Object.fromEntries([...MODEL_KEYS.map((key) => [key, undefined] as const), ...entries])

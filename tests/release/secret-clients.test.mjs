@@ -24,6 +24,12 @@ for (const memberIsOld of [true, false]) {
         await app.channel('c').publish({ at })
         for (const messages of subscriptions) assert.deepEqual((await messages.next()).value, { at })
       }
+      // A burst takes several of the commands with which each release sends many messages.
+      const burst = Array.from({ length: 200 }, (_, at) => ({ at }))
+      for (const app of apps) {
+        await Promise.all(burst.map((message) => app.channel('c').publish(message)))
+        for (const messages of subscriptions) for (const message of burst) assert.deepEqual((await messages.next()).value, message)
+      }
     } finally {
       await client.close()
       await member.close()

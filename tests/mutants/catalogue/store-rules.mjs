@@ -15,6 +15,26 @@ export const storeRules = [
     tests: ['packages/kv/src/api/calls/write-queue.slow.test.ts'],
   },
   {
+    key: 'WB1',
+    title: 'a batch takes writes beyond its limits',
+    patches: [
+      ['kv/api/calls/write-batcher', 'this.#open?.accepts(bytes, session, sequence) !== true) this.flush();', 'false) this.flush();'],
+    ],
+    tests: ['packages/service/src/write-batches.slow.test.ts'],
+  },
+  {
+    key: 'WB2',
+    title: 'a write that gives up reports no effect, although the rest of its batch is in flight',
+    patches: [['kv/api/calls/write-batcher', 'this.pending === 0 && this.#sent.cancel()', 'this.pending > 0 || this.#sent.cancel()']],
+    swarm: ['store'],
+  },
+  {
+    key: 'WB3',
+    title: 'the writes of a batch are authorized as the members themselves',
+    patches: [['machine/machine/command-executor', '{ ...write, user }', "{ ...write, user: '' }"]],
+    tests: ['packages/machine/src/machine/write-batch.test.ts'],
+  },
+  {
     key: 'O4',
     title: 'a range shows expired keys that wait for their deletion',
     patches: [['machine/mvcc/walks', 'entries.length > 1 && !this.#expiry.hasBacklog', 'true']],

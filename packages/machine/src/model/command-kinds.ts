@@ -8,8 +8,9 @@ import { BalsaError } from '@balsa/raft'
 import { type ByteReader, type ByteWriter, RULE_VERSIONS } from '@balsa/raft/internal'
 import { readAlarm, writeAlarm } from './alarms.js'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
-import type { Command, Expected, WriteStamp } from './command-types.js'
-import { CLIENT_NONCE_BYTES, MAX_SERIES_PUTS } from './limits.js'
+import { mayJoinBatch } from './command-traits.js'
+import type { BatchCommand, Command, Expected, WriteCommand, WriteStamp } from './command-types.js'
+import { CLIENT_NONCE_BYTES, MAX_BATCH_WRITES, MAX_SERIES_PUTS } from './limits.js'
 import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
 import { hasTtl } from './txn.js'
 
@@ -310,6 +311,13 @@ const KINDS: Kinds = {
     },
     read: (reader) => ({ type: 'wallClock', term: reader.varint('term'), offsetMs: readSigned(reader, 'offsetMs') }),
   },
+  batch: {
+    number: 29,
+    version: RULE_VERSIONS.writeBatches,
+    isStamped: true,
+    write: writeBatch,
+    read: readBatch,
+  },
 }
 
 export function kindOf(command: Command): CommandKind {
@@ -331,6 +339,33 @@ function writeIncrement(writer: ByteWriter, { key, by, ttlMs }: CommandOf<'incre
   writer.bytes(key)
   writeSigned(writer, by)
   writer.varint(ttlMs)
+}
+
+/** `varint count | for each write: u8 kind | body` */
+function writeBatch(writer: ByteWriter, { writes }: BatchCommand): void {
+  writer.varint(writes.length)
+  for (const write of writes) {
+    const kind = kindOf(write)
+    writer.u8(kind.number)
+    kind.write(writer, write)
+  }
+}
+
+function readBatch(reader: ByteReader, stamp: WriteStamp | null): BatchCommand {
+  const length = reader.varint('count')
+  if (length === 0 || length > MAX_BATCH_WRITES) reader.fail('count', `${length} is not in 1..${MAX_BATCH_WRITES}`)
+  if (stamp !== null && !Number.isSafeInteger(stamp.sequence + length)) reader.fail('sequence', 'too large')
+  if ((stamp?.dependsOn ?? stamp?.follows) !== undefined) reader.fail('flags', 'a batch depends on no other write')
+  const writes: WriteCommand[] = []
+  for (let at = 0; at < length; at++) {
+    const number = reader.u8('kind')
+    const kind = kindNumbered(number)
+    const own = stamp === null ? null : { ...stamp, sequence: stamp.sequence + at }
+    const write = kind === undefined || kind === KINDS.batch ? null : kind.read(reader, own)
+    if (write === null || !mayJoinBatch(write)) return reader.fail('kind', `a batch cannot hold this command of kind ${number}`)
+    writes.push(write)
+  }
+  return { type: 'batch', stamp, writes }
 }
 
 function readSession(reader: ByteReader): number {

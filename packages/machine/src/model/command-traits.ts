@@ -7,7 +7,7 @@ import { isWorkerLease, isWorkerPut } from './worker-writes.js'
 interface CommandTraits<Type> {
   /** A single write: it can carry a stamp, and its session records its result. */
   readonly isWrite: Type extends WriteCommand['type'] ? true : false
-  /** A full store refuses it with NO_SPACE. For a transaction, the operations decide instead. */
+  /** A full store refuses it with NO_SPACE. For a transaction or a batch, the parts decide instead. */
   readonly addsData: boolean
   /** A CORRUPT alarm refuses it. Leases can then still be renewed, and still expire. */
   readonly changesState: boolean
@@ -28,6 +28,7 @@ export const COMMAND_TRAITS: { readonly [Type in Command['type']]: CommandTraits
   leaseRevoke: { isWrite: true, addsData: false, changesState: true, isInternal: false },
   leaseKeepAlive: { isWrite: true, addsData: false, changesState: false, isInternal: false },
   bumpRevision: { isWrite: true, addsData: false, changesState: false, isInternal: false },
+  batch: { isWrite: false, addsData: false, changesState: true, isInternal: false },
   putSeries: { isWrite: false, addsData: true, changesState: true, isInternal: false },
   openSession: { isWrite: false, addsData: false, changesState: false, isInternal: false },
   closeSession: { isWrite: false, addsData: false, changesState: false, isInternal: false },
@@ -64,5 +65,18 @@ const mayAdd = ({ success, failure }: Txn): boolean =>
   )
 
 /** Whether a full disk refuses a command. For a transaction, either branch counts. */
-export const addsData = (command: Command): boolean =>
-  command.type === 'txn' ? mayAdd(command.txn) : commandAddsData(command, LATEST_VERSION)
+export function addsData(command: Command): boolean {
+  if (command.type === 'batch') return command.writes.some(addsData)
+  return command.type === 'txn' ? mayAdd(command.txn) : commandAddsData(command, LATEST_VERSION)
+}
+
+/** Whether a batch can hold the command. Such a write changes one key, and has a small result. */
+export function mayJoinBatch(command: Command): command is WriteCommand {
+  const { type } = command
+  return type === 'put' || type === 'increment' || type === 'delete' || (type === 'txn' && isTouch(command.txn))
+}
+
+function isTouch({ compares, success, failure }: Txn): boolean {
+  const [only] = success
+  return compares.length + success.length + failure.length === 1 && only?.type === 'put' && only.value === null && !only.previous
+}

@@ -8,7 +8,7 @@ import { MAX_CLUSTER_VERSION } from './cluster-version.js'
 import { kindNumbered, Wrapper } from './command-kinds.js'
 import { COMMAND_TRAITS } from './command-traits.js'
 import { MAX_CLIENT_FRAME_BYTES } from '../protocol/requests.js'
-import { MAX_COMMAND_BYTES, MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_SERIES_PUTS } from './limits.js'
+import { MAX_BATCH_WRITES, MAX_COMMAND_BYTES, MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_SERIES_PUTS } from './limits.js'
 import { readStamp, writeStamp } from './stamp-codec.js'
 
 const natural = fc.oneof(fc.nat(200), fc.maxSafeNat())
@@ -61,6 +61,12 @@ const txnPut = fc.record(
   { requiredKeys: ['type', 'key', 'value', 'lease', 'previous'] },
 )
 
+const writeOfBatch = fc.oneof(
+  fc.record({ type: fc.constant('put' as const), key, value, ttlMs }, { requiredKeys: ['type', 'key', 'value'] }),
+  fc.record({ type: fc.constant('delete' as const), key }),
+  fc.record({ type: fc.constant('increment' as const), key, by: fc.maxSafeInteger(), ttlMs }),
+)
+
 const FIELDS: FieldsOf<Command> = {
   openSession: fc.record({ ttlMs, clientNonce: fc.uint8Array({ minLength: 16, maxLength: 16 }) }),
   closeSession: fc.record({ session: positive }),
@@ -81,6 +87,15 @@ const FIELDS: FieldsOf<Command> = {
   increment: fc.record({ key, by: fc.maxSafeInteger(), ttlMs, isWindow: fc.constant(true) }, { requiredKeys: ['key', 'by', 'ttlMs'] }),
   bumpRevision: fc.record({ by: natural, atLeast: natural, markCompacted: fc.boolean() }),
   acquire: fc.record({ key, value, ttlMs, lease }),
+  batch: fc
+    .tuple(
+      fc.option(fc.oneof(plainStamp, orderedStamp).filter(({ sequence }) => sequence < 2 ** 52)),
+      fc.array(writeOfBatch, { minLength: 1, maxLength: MAX_BATCH_WRITES }),
+    )
+    .map(([stamp, writes]) => ({
+      stamp,
+      writes: writes.map((write, at) => ({ ...write, stamp: stamp && { ...stamp, sequence: stamp.sequence + at } })),
+    })),
   putSeries: fc.record({
     stamp: orderedStamp.filter(({ sequence }) => sequence < 2 ** 52),
     puts: fc.array(fc.record({ key, value, ttlMs }), { minLength: 1, maxLength: MAX_SERIES_PUTS }),

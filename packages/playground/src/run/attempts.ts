@@ -1,7 +1,7 @@
 /** Reports each request that the production client sends for a call, so that its retries can be shown. */
 import { backendOptions, type ClientOptions, ClusterBackend } from '@balsa/client/internal'
 import { type Attempt, type AttemptHandlers, SessionStore, type StoreRequest } from '@balsa/kv/internal'
-import { decodeCommand, keyFromString } from '@balsa/machine/internal'
+import { type Command, decodeCommand, keyFromString } from '@balsa/machine/internal'
 import type { ErrorCode } from '@balsa/raft'
 import { describeCall, textOf } from './describe.js'
 
@@ -21,10 +21,12 @@ function subjectsOf(request: StoreRequest): readonly string[] {
   const get = (key: Uint8Array): string => describeCall('get', textOf(key), '')
   if (request.type === 'get') return [get(request.key)]
   if (request.type === 'query') return request.query.type === 'gets' ? request.query.gets.map(({ key }) => get(keyFromString(key))) : []
-  if (request.type !== 'write') return []
-  const command = decodeCommand(request.command)
+  return request.type === 'write' ? subjectsOfCommand(decodeCommand(request.command)) : []
+}
+
+function subjectsOfCommand(command: Command): readonly string[] {
   if (command.type === 'openSession') return [SESSION]
-  if (command.type === 'putSeries') return command.puts.map(({ key, value }) => describeCall('put', textOf(key), textOf(value)))
+  if (command.type === 'batch') return command.writes.flatMap(subjectsOfCommand)
   return command.type === 'put' || command.type === 'append' ? [describeCall(command.type, textOf(command.key), textOf(command.value))] : []
 }
 

@@ -1,5 +1,5 @@
 /** Decodes log entries and peer messages for display. */
-import { decodeCommand } from '@balsa/machine/internal'
+import { type Command, decodeCommand } from '@balsa/machine/internal'
 import { decodeMessage, type Message } from '@balsa/raft'
 import {
   decodeConfiguration,
@@ -30,8 +30,13 @@ export function describeEntry({ type, payload }: Entry): EntryLabel {
     const parts = Object.entries({ voters, 'outgoing voters': votersOutgoing, learners }).filter(([, ids]) => ids.length > 0)
     return { short: votersOutgoing.length > 0 ? 'joint' : 'conf', long: parts.map(([name, ids]) => `${name} ${namesOf(ids)}`).join('; ') }
   }
-  const command = decodeCommand(payload)
+  return describeCommand(decodeCommand(payload))
+}
+
+function describeCommand(command: Command): EntryLabel {
   switch (command.type) {
+    case 'batch':
+      return { short: 'batch', long: command.writes.map((write) => describeCommand(write).long).join('; ') }
     case 'put':
     case 'append': {
       const [key, value] = [textOf(command.key), textOf(command.value)]

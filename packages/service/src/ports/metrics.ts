@@ -25,7 +25,7 @@ interface Counter<Labels = Record<never, never>> {
 }
 
 interface Histogram {
-  observe(seconds: number): void
+  observe(seconds: number, times?: number): void
 }
 
 /** The metrics that the service updates. */

@@ -155,6 +155,7 @@ export class WallTimeGate {
 
 /** Whether the command sets a TTL. It waits even if no key has a TTL yet, so that the wall time is logged before the process exits. */
 function setsTtl(command: Command | null): boolean {
+  if (command?.type === 'batch') return command.writes.some(setsTtl)
   if (command?.type === 'putSeries') return true
   if (command?.type === 'increment') return command.ttlMs > 0
   if (command?.type === 'leaseGrant') return isKeyLease(command.lease)

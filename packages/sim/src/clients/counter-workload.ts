@@ -17,7 +17,16 @@ export class CounterWorkload {
     this.#world = world
   }
 
-  async increment(client: Client, deadlineMs: number): Promise<void> {
+  /** Increments without awaiting, so that the calls form a batch. Checks write-order: their results rise in call order. */
+  async burst(client: Client, deadlinesMs: readonly number[]): Promise<void> {
+    const outcomes = await Promise.allSettled(deadlinesMs.map((deadlineMs) => this.#increment(client, deadlineMs)))
+    const values = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []))
+    if (values.some((value, at) => value < (values[at - 1] ?? 0)))
+      violate(this.#world, 'write-order', `the increments of one burst returned ${values.join(', ')}`)
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+  }
+
+  async #increment(client: Client, deadlineMs: number): Promise<number> {
     const before = this.#highest
     this.#possible++
     const value = await client.increment(KEY, 1, { deadlineMs }).catch((error: unknown) => {
@@ -29,6 +38,7 @@ export class CounterWorkload {
     this.#results.add(value)
     this.#highest = Math.max(this.#highest, value)
     this.#world.coverage.hit('counter incremented')
+    return value
   }
 
   async audit(client: Client, deadlineMs: number): Promise<void> {

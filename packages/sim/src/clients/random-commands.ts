@@ -8,6 +8,7 @@ import {
   SORT_TARGETS,
   type Txn,
   type TxnOperation,
+  type WriteCommand,
 } from '@balsa/machine/internal'
 import type { SeededRandom } from '@balsa/raft'
 
@@ -29,7 +30,8 @@ export class RandomCommands {
   command(): Command {
     const random = this.#random
     const stamp = null
-    const draw = random.int(33)
+    const draw = random.int(36)
+    if (draw >= 33) return { type: 'batch', stamp, writes: Array.from({ length: 1 + random.int(5) }, () => this.#writeOfBatch()) }
     if (draw < 8) return { type: random.pick(['put', 'append'] as const), stamp, key: this.#key(), value: this.#value() }
     if (draw < 10) return { type: 'delete', stamp, key: this.#key() }
     if (draw < 11) return { type: 'compact', stamp, revision: this.#revision() }
@@ -58,6 +60,17 @@ export class RandomCommands {
       minCreateRevision: sometimes(0.15),
       maxCreateRevision: sometimes(0.15),
     }
+  }
+
+  #writeOfBatch(): WriteCommand {
+    const [stamp, key, ttlMs] = [null, this.#key(), this.#random.pick(TTLS_MS)]
+    const touch = { type: 'put', key, value: null, lease: 0n, previous: false, ttlMs } as const
+    return this.#random.pick<WriteCommand>([
+      { type: 'put', stamp, key, value: this.#value() },
+      { type: 'put', stamp, key, value: this.#value(), ttlMs },
+      { type: 'delete', stamp, key },
+      { type: 'txn', stamp, txn: { compares: [], success: [touch], failure: [] } },
+    ])
   }
 
   #txn(depth: number): Txn {

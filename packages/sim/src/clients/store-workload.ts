@@ -100,7 +100,7 @@ export class StoreWorkload {
       this.#loops.repeat(this.#thinkMs, () => this.#transact(client))
       this.#loops.repeat(this.#thinkMs, () => this.#read(client))
       this.#loops.repeat(this.#thinkMs, () => this.#lease(client))
-      this.#loops.repeat(2 * this.#thinkMs, () => this.#counter.increment(client, DEADLINE_MS))
+      this.#loops.repeat(2 * this.#thinkMs, () => this.#counter.burst(client, this.#deadlinesOfBurst()))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#expiringKey(client))
       this.#loops.repeat(2 * this.#thinkMs, () => this.#ifUpgraded(client, () => this.#order.write(client)))
       this.#loops.repeat(4 * this.#thinkMs, () => this.#ifUpgraded(client, () => this.#updates.burst(client, DEADLINE_MS)))
@@ -142,6 +142,12 @@ export class StoreWorkload {
       this.#upgraded.add(client)
     }
     return work()
+  }
+
+  /** Some calls give up early, while the rest of their batch is still in flight. */
+  #deadlinesOfBurst(): number[] {
+    const random = this.#random
+    return Array.from({ length: 1 + random.int(5) }, () => (random.bool(0.15) ? 1 + random.int(100) : DEADLINE_MS))
   }
 
   async #served(work: Promise<void>): Promise<void> {

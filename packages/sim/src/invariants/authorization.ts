@@ -48,6 +48,7 @@ export class Authorization implements Observer {
       world.trace.add(world.nowMs, life.member.id, 'auth', 0, entry.index, 0, command.change.type)
       this.#change(command.change, { timeMs: world.nowMs, revision })
     }
+    if (command.type === 'batch' && command.stamp !== null && hasWritten) world.coverage.hit('batch of a session applied')
     if (command.type !== 'put' || textOf(command.key) !== GUARDED_KEY) return
     const actor = textOf(command.value)
     const isDenied = result.type === 'refused' && result.code === 'PERMISSION_DENIED'

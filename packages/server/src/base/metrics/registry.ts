@@ -179,13 +179,13 @@ export class Histogram implements Metric {
     return this.#counts.slice(0, this.#bounds.findIndex((bound) => bound >= value) + 1).reduce((left, count) => left - count, this.#count)
   }
 
-  observe(value: number): void {
-    this.#count++
-    this.#sum += value
+  observe(value: number, times = 1): void {
+    this.#count += times
+    this.#sum += value * times
     // Most values are small, so a linear search needs fewer comparisons than a binary one.
     for (let at = 0; at < this.#bounds.length; at++) {
       if (value <= (this.#bounds[at] ?? 0)) {
-        this.#counts[at] = (this.#counts[at] ?? 0) + 1
+        this.#counts[at] = (this.#counts[at] ?? 0) + times
         return
       }
     }

@@ -1,8 +1,9 @@
-/** Messages that are published together share log entries, and otherwise behave as puts of their own. */
+/** Writes that are made together share log entries, and otherwise behave as they do alone. */
 import type { Store, WatchEvent } from '@balsa/kv'
 import { LocalBackend } from '@balsa/kv/internal'
-import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
+import { addsData, decodeCommand, MAX_CLUSTER_VERSION, refusalError } from '@balsa/machine/internal'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { NO_METRICS } from './ports/metrics.js'
 import { ServiceCluster } from './service-cluster.test-support.js'
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at)
@@ -12,8 +13,8 @@ const outcomeOf = (call: Promise<unknown>): Promise<string> =>
     (error: { code: string }) => error.code,
   )
 
-async function setUp(kind: 'client' | 'member' = 'client') {
-  const cluster = await ServiceCluster.start([1, 2, 3].map(() => MAX_CLUSTER_VERSION))
+async function setUp(kind: 'client' | 'member' = 'client', version = MAX_CLUSTER_VERSION) {
+  const cluster = await ServiceCluster.start([version, version, version])
   const follower = cluster.withRole('follower')
   const store: Store = kind === 'client' ? cluster.clientOf(follower) : cluster.storeOn(follower)
   const events = await cluster.run(cluster.storeOn(follower).startWatch({ prefix: '' }, { only: 'puts' }))
@@ -41,7 +42,7 @@ async function setUp(kind: 'client' | 'member' = 'client') {
 describe.each(['client', 'member'] as const)('the messages of a %s', (kind) => {
   it('share log entries, whatever their channels', async () => {
     const { written, entriesOf, publish } = await setUp(kind)
-    expect(await entriesOf(() => Promise.all(upTo(321).map((at) => publish(at))))).toBe(11)
+    expect(await entriesOf(() => Promise.all(upTo(321).map((at) => publish(at))))).toBe(6)
     expect(await written()).toEqual(upTo(321).map(String))
   })
 
@@ -56,24 +57,80 @@ describe.each(['client', 'member'] as const)('the messages of a %s', (kind) => {
   })
 })
 
-describe('messages', () => {
-  it('that are published while one is in flight share the next entry', async () => {
-    const { cluster, written, entriesOf, publish } = await setUp()
-    const trickle = async () => {
-      const calls = []
-      for (const at of upTo(20)) {
-        calls.push(publish(at))
-        await new Promise<void>((resolve) => cluster.clock.defer(() => cluster.clock.defer(resolve)))
-      }
-      await Promise.all(calls)
-    }
-    expect(await entriesOf(trickle)).toBeLessThanOrEqual(3)
-    expect(await written()).toEqual(upTo(20).map(String))
+describe.each(['client', 'member'] as const)('the writes of a %s', (kind) => {
+  const mixed = (store: Store) => [
+    outcomeOf(store.put('text', 'x')),
+    store.put('session', 'x', { ttlMs: 60_000 }).then(({ version }) => version),
+    outcomeOf(store.increment('text')),
+    store.increment('n', 5),
+    store.increment('n', 1, { windowMs: 60_000 }).then(({ value }) => value),
+    store.touch('session', 60_000),
+    store.touch('missing', 60_000),
+    store.delete('text').then(({ deleted }) => deleted),
+  ]
+
+  it.each([
+    { version: 8, entries: 2 },
+    { version: 7, entries: 8 },
+  ])('have their own results, and take $entries log entries at cluster version $version', async ({ version, entries }) => {
+    const { store, entriesOf } = await setUp(kind, version)
+    let results: unknown[] = []
+    expect(await entriesOf(async () => (results = await Promise.all(mixed(store))))).toBe(entries)
+    expect(results).toEqual(['ok', 1, 'INVALID', 5, 6, true, false, true])
   })
 
+  it.each([0, 2, 4, 6])('take effect once if the leader stops %i ms after them', async (delayMs) => {
+    const { cluster, store } = await setUp(kind)
+    const calls = upTo(100).map(() => store.increment('n'))
+    await cluster.clock.advanceAsync(delayMs)
+    await cluster.stop(cluster.withRole('leader'))
+    expect(await cluster.run(Promise.all(calls))).toEqual(upTo(100).map((at) => at + 1))
+    expect((await cluster.run(store.get('n')))?.text()).toBe('100')
+  })
+})
+
+describe('writes in a batch', () => {
+  it('count against maxCalls', async () => {
+    const { cluster } = await setUp()
+    const store = cluster.cachingStoreOn(cluster.withRole('leader'), { maxCalls: 3 })
+    await cluster.run(store.put('k', ''))
+    const outcomes = upTo(5).map(() => outcomeOf(store.put('k', '')))
+    expect(await cluster.run(Promise.all(outcomes))).toEqual(['ok', 'ok', 'ok', 'OVERLOADED', 'OVERLOADED'])
+  })
+
+  it('are each counted in the metrics', async () => {
+    const counted = { proposals: 0, latencies: 0 }
+    const cluster = new ServiceCluster()
+    const proposals = { increment: (_labels: object, by = 1) => void (counted.proposals += by) }
+    const commitLatency = { observe: (_seconds: number, times = 1) => void (counted.latencies += times) }
+    cluster.serviceOptions = () => ({ metrics: { ...NO_METRICS, proposals, commitLatency } })
+    const member = await cluster.open(1, [1], MAX_CLUSTER_VERSION)
+    await cluster.run(member.service.whenReady())
+    const store = cluster.clientOf(member)
+    await cluster.run(store.put('k', ''))
+    Object.assign(counted, { proposals: 0, latencies: 0 })
+    await cluster.run(Promise.all(upTo(10).map(() => store.put('k', ''))))
+    expect(counted).toEqual({ proposals: 10, latencies: 10 })
+  })
+
+  it('keep a delete from failing for the puts that a full disk refuses', async () => {
+    const { cluster, store } = await setUp('member')
+    const { attempt } = LocalBackend.prototype
+    const fullDisk = vi.spyOn(LocalBackend.prototype, 'attempt').mockImplementation(function (this: LocalBackend, request, handlers) {
+      if (request.type !== 'write' || !addsData(decodeCommand(request.command))) return attempt.call(this, request, handlers)
+      cluster.clock.defer(() => handlers.onError(refusalError('NO_SPACE'), null))
+      return { cancel: () => false, silent: () => 0 }
+    })
+    onTestFinished(() => fullDisk.mockRestore())
+    const calls = [store.delete('a'), store.put('b', ''), store.delete('first'), store.put('c', '')]
+    expect(await cluster.run(Promise.all(calls.map(outcomeOf)))).toEqual(['ok', 'NO_SPACE', 'ok', 'NO_SPACE'])
+  })
+})
+
+describe('messages', () => {
   it('keep their places among other writes, and before a read', async () => {
     const { cluster, store, written, publish } = await setUp()
-    const calls = upTo(100).map((at) => (at % 10 === 5 ? store.put('k', String(at)) : publish(at)))
+    const calls = upTo(100).map((at) => (at % 10 === 5 ? store.append(`k${at}`, String(at)) : publish(at)))
     expect((await cluster.run(store.get('_channels/1/c0')))?.text()).toBe('99')
     await cluster.run(Promise.all(calls))
     expect(await written()).toEqual(upTo(100).map(String))
