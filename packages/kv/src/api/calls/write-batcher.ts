@@ -1,7 +1,7 @@
 /**
  * Sends the puts, deletes, increments and touches of one event-loop iteration as one command, and so in one log entry. The first of an
- * iteration is sent at once, so a write that is alone waits for nothing. The others are sent at its end, or before that if their batch is
- * full or another kind of write follows.
+ * iteration is sent at once, and so is a write with no other in flight. The others are sent at the end of the iteration, or before that if
+ * their batch is full or another kind of write follows.
  *
  * Ann puts `a`, Bob increments a counter and Cy publishes a message. Ann's put goes out alone, and the other two as a batch. That is ready
  * before the connection or the replica flushes her put, so all three still share one fsync.
@@ -43,13 +43,15 @@ export class WriteBatcher {
     const mayJoin = bytes <= MAX_BATCH_BYTES && mayJoinBatch(draft) && hasRule(backend.clusterVersion ?? 1, 'writeBatches')
     if (!mayJoin || this.#open?.accepts(bytes, session, sequence) !== true) this.flush()
     if (!mayJoin) return null
-    if (this.#isGathering) {
-      this.#open ??= new Batch(backend, session, sequence)
-      return this.#open.add(draft, bytes)
+    if (!this.#isGathering) {
+      this.#isGathering = true
+      clock.defer(this.#endIteration)
+      return null
     }
-    this.#isGathering = true
-    clock.defer(this.#endIteration)
-    return null
+    const isAlone = sequence === session.firstUnanswered
+    if (isAlone) return null
+    this.#open ??= new Batch(backend, session, sequence)
+    return this.#open.add(draft, bytes)
   }
 
   /** Sends the writes that have been gathered. Call it before sending a later write. */

@@ -1,5 +1,6 @@
 /** What waits for what. tests/call-order-model.ts checks the results of random calls. */
 import process from 'node:process'
+import { decodeCommand } from '@balsa/machine/internal'
 import { type BalsaError, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { ROUND_TRIP_MS, rivalStores } from '../../store/rival-stores.test-support.js'
@@ -174,8 +175,10 @@ describe('updates and plain writes in turn', () => {
     const [add, before] = [(name = 'k') => store.json<number>().update(name, addOne), proposals.length]
     const calls = [add(), store.put('k', '1'), ...times(200, (at) => [store.put(`other/${at}`, '')]), store.put(key, '2'), add(key)]
     await clock.settled(Promise.all(calls))
+    const commands = proposals.slice(before).map(decodeCommand)
+    const writes = commands.reduce((sum, command) => sum + (command.type === 'batch' ? command.writes.length : 1), 0)
     // The rival's put, and the first update's second attempt.
-    expect(proposals.length - before).toBe(calls.length + 2)
+    expect(writes).toBe(calls.length + 2)
   })
 
   it('give a function that changes nothing the stored entry', async () => {
