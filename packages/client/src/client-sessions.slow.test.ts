@@ -14,7 +14,7 @@ describe('sessions', () => {
     await cluster.settle(client.get('k'))
     expect(stats(cluster).sessions).toBe(0)
     await cluster.settle(Promise.all([client.put('a', '1'), client.put('b', '2')]))
-    expect(kinds(cluster)).toEqual(['get', 'openSession', 'put', 'put'])
+    expect(kinds(cluster)).toEqual(['get', 'openSession', 'put', 'batch'])
   })
 
   it('opens only one session, even if the response to openSession is lost', async () => {
@@ -177,7 +177,7 @@ describe('a client under load', () => {
       cluster.clock.setTimer(50, () => void inFlight--)
       return { answerAfterMs: 50 }
     }
-    const outcomes = await cluster.settle(Promise.all(Array.from({ length: 40 }, () => cluster.outcome(client.put('k', 'v')))))
+    const outcomes = await cluster.settle(Promise.all(Array.from({ length: 40 }, () => cluster.outcome(client.append('k', 'v')))))
     expect(outcomes.filter((outcome) => outcome === 'OVERLOADED refused').length).toBe(10)
     expect(peak).toBe(10)
     const big = await cluster.settle(
@@ -200,7 +200,7 @@ describe('a client under load', () => {
       cluster.clock.setTimer(10, () => void inFlight--)
       return { answerAfterMs: 10 }
     }
-    await cluster.settle(Promise.all(Array.from({ length: 50 }, (_, at) => client.put(`k${at}`, 'v'))))
+    await cluster.settle(Promise.all(Array.from({ length: 50 }, (_, at) => client.append(`k${at}`, 'v'))))
     expect(peak).toBe(3)
     expect(stats(cluster).keys).toBe(50)
   })

@@ -196,8 +196,8 @@ describe('finding the leader', () => {
     cluster.script(({ type }) =>
       type === 'status' ? 'serve' : ++writes === 40 ? 'ignore' : { executeAfterMs: writes <= 40 ? 100 * writes : 0 },
     )
-    const others = Array.from({ length: 39 }, (_, at) => client.put(`k${at}`, 'v'))
-    const lost = client.put('lost', 'v')
+    const others = Array.from({ length: 39 }, (_, at) => client.append(`k${at}`, 'v'))
+    const lost = client.append('lost', 'v')
     await cluster.settle(Promise.all(others))
     expect(writes).toBe(40)
     cluster.script(() => ({ answerAfterMs: 100 }))
