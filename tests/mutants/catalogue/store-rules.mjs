@@ -17,9 +17,7 @@ export const storeRules = [
   {
     key: 'WB1',
     title: 'a batch takes writes beyond its limits',
-    patches: [
-      ['kv/api/calls/write-batcher', 'this.#open?.accepts(bytes, session, sequence) !== true) this.flush();', 'false) this.flush();'],
-    ],
+    patches: [['kv/api/calls/write-batcher', 'this.#open?.accepts(bytes, session, sequence) !== true', 'false']],
     tests: ['packages/service/src/write-batches.slow.test.ts'],
   },
   {
