@@ -30,6 +30,7 @@ const STALE_READS: Field = { leftOut: 'It only bounds the age of stale reads, wh
 const RETRIES: Field = { leftOut: 'It has no effect while `retryMs` is 0.' }
 const BYTES: Field = { leftOut: 'It only counts bytes, and the few entries of a search reach no limit.' }
 const BLOCKED: Field = { leftOut: 'It has no effect unless the driver reports a better leader, and no search does.' }
+const HANDOVER: Field = { leftOut: 'It has no effect unless the driver reports its health or a survey, and no search does.' }
 const REPORTED: Field = { leftOut: 'It is only reported to the driver.' }
 
 const pacing = (field: Field): Field => ({
@@ -53,7 +54,7 @@ const reading = (field: Field): Field => ({
 })
 
 const ROUND: Field = { fields: { number: 'value', startedMs: 'time', index: STALE_READS, stamps: STALE_READS } }
-const TRANSFER: Field = { fields: { ref: REPORTED, target: 'value', deadlineMs: 'deadline', untilRound: 'value' } }
+const TRANSFER: Field = { fields: { cause: REPORTED, target: 'value', deadlineMs: 'deadline', untilRound: 'value' } }
 
 const PROGRESS: Field = {
   fields: {
@@ -64,7 +65,7 @@ const PROGRESS: Field = {
     isRemoved: 'value',
     probeSent: 'value',
     inflight: { fields: { $appends: { each: { fields: { lastIndex: 'value', bytes: BYTES } } }, $bytes: BYTES } },
-    snapshot: { fields: { phase: 'value', index: 'value', atMs: 'time', restarts: 'value', reason: REPORTED } },
+    snapshot: { fields: { phase: 'value', index: 'value', atMs: 'time', restarts: 'value', reason: REPORTED, lacksSpace: HANDOVER } },
     sending: {
       fields: {
         meta: 'value',
@@ -84,7 +85,6 @@ const PROGRESS: Field = {
     loadingFrom: 'value',
     lastContactMs: 'time',
     health: 'value',
-    isDiskFull: 'value',
     pacing: {
       fields: {
         isAwaited: pacing('value'),
@@ -129,6 +129,8 @@ const LEADERSHIP: Field = {
     uncommittedBytes: BYTES,
     unsyncedCommit: pacing({ fields: { index: 'value', sinceMs: 'time' } }),
     transfer: TRANSFER,
+    survey: HANDOVER,
+    considerAtMs: HANDOVER,
     betterLeader: BLOCKED,
     quorumUntilMs: stickiness('deadline'),
     change: REPORTED,
@@ -205,10 +207,10 @@ const STATE: Field = {
     awaitedVoters: REPORTED,
     lostPeers: 'value',
     timeMs: CLUSTER_TIME,
-    health: 'value',
-    isDiskStalled: 'value',
+    reported: HANDOVER,
+    prefersBetterLeaders: HANDOVER,
+    backoff: HANDOVER,
     pendingTransfer: TRANSFER,
-    spaceTransfer: { leftOut: 'It has no effect unless the driver reports a lack of space, and no search does.' },
     $restoredTerm: 'value',
     $hardStateDirty: 'value',
     $durableTerm: 'value',

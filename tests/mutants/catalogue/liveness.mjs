@@ -5,7 +5,7 @@ export const liveness = [
   {
     key: 'LN1',
     title: 'a leader with a broken link keeps its leadership',
-    patches: [['raft/replica/health/reach', 'return better ?? null;', 'return null;']],
+    patches: [['raft/core/handover', "by === 'reach' && !isSurveyOver", "by === 'reach'"]],
     swarm: ['sites'],
   },
   {

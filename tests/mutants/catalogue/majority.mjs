@@ -21,9 +21,9 @@ export const majority = [
     title: 'a badly connected leader hands over only to a member that reaches all of its peers',
     patches: [
       [
-        'raft/replica/health/reach',
-        'return this.#score(theirs) >',
-        'return pinged.every((id) => theirs.includes(id)) && this.#score(theirs) >',
+        'raft/core/handover',
+        'const urgency = urgencyOf(own, by);',
+        "if (by === 'reach' && survey.reports.get(own.id)?.reached.some((id) => !survey.reports.get(peer.id).reached.includes(id))) return false; const urgency = urgencyOf(own, by);",
       ],
     ],
     swarm,
@@ -31,7 +31,7 @@ export const majority = [
   {
     key: 'MJ4',
     title: 'leadership keeps returning to a member in a crash loop',
-    patches: [['raft/replica/health/reach', '!formerLeaders.isBarred(peer.id, nowMs)', 'true']],
+    patches: [['raft/core/handover', 'state.backoff.permits(peer.id, urgency, state.nowMs)', 'true']],
     swarm,
   },
   {

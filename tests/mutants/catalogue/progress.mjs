@@ -5,13 +5,13 @@ export const progress = [
   {
     key: 'P1',
     title: 'a hung disk goes unnoticed',
-    patches: [['raft/replica/health/stall-monitor', 'this.#writesBegun++;', '']],
+    patches: [['raft/replica/health/speed-meter', 'this.#inFlight.push(nowMs);', '']],
     swarm: ['drills'],
   },
   {
     key: 'P2',
     title: 'a leader with a hung disk keeps its leadership',
-    patches: [['raft/core/stalled-disk', 'if (!state.isDiskStalled ||', 'if (true ||']],
+    patches: [['raft/core/handover', 'if (better !== null)', "if (better !== null && health !== 'stalledDisk')"]],
     swarm: ['drills'],
   },
   {

@@ -1,6 +1,4 @@
-/** The longest adaptive timeout, in election timeouts. A longer gap between messages means that the peer was down, not slow. */
-const MAX_TIMEOUTS = 4
-const REMEMBERED_MS = 60_000
+import { MILLISECONDS, TIMEOUTS } from './timers.js'
 
 /**
  * How long a peer may be silent before it is presumed dead: one election timeout, or twice the longest gap between a live peer's messages
@@ -14,14 +12,14 @@ export class AdaptiveTimeout {
 
   constructor(electionTimeoutMs: number) {
     this.#minMs = electionTimeoutMs
-    this.maxMs = MAX_TIMEOUTS * electionTimeoutMs
+    this.maxMs = TIMEOUTS.maxAdaptive * electionTimeoutMs
   }
 
   /** Records a gap that ended with a message from the peer. */
   recordGap(silenceMs: number, nowMs: number): void {
     if (2 * silenceMs <= this.#minMs || silenceMs > this.maxMs) return
     this.#silenceMs = nowMs < this.#expiresAtMs ? Math.max(this.#silenceMs, silenceMs) : silenceMs
-    this.#expiresAtMs = nowMs + REMEMBERED_MS
+    this.#expiresAtMs = nowMs + MILLISECONDS.adaptiveMemory
   }
 
   /** Returns the current timeout. It is at least one election timeout, because leader stickiness and leases last that long. */

@@ -7,7 +7,8 @@ import { type ChangeRefusal, type NextConfiguration, nextConfiguration } from '.
 import { allowanceMs, isReachable } from './progress.js'
 import { isVoter } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
-import { bestSuccessor, sendTimeoutNow } from './transfer.js'
+import { bestSuccessor } from './handover.js'
+import { sendTimeoutNow } from './transfer.js'
 
 /** The leader's side of membership changes: thesis, chapter 4. */
 

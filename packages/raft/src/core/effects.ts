@@ -132,6 +132,12 @@ export type CoreEvent =
   | { readonly type: 'role'; readonly role: Role; readonly term: Term; readonly leaderId: MemberId | null; readonly reason: string }
   | { readonly type: 'configuration'; readonly index: LogIndex; readonly configuration: Configuration }
   | { readonly type: 'truncated'; readonly fromIndex: LogIndex; readonly lastIndex: LogIndex }
+  | {
+      readonly type: 'automaticTransfer'
+      readonly target: MemberId
+      readonly reason: string
+      readonly outcome: 'begun' | 'done' | 'failed'
+    }
   | { readonly type: 'peerState'; readonly peer: MemberId; readonly state: 'probe' | 'replicate' | 'snapshot' }
   | {
       readonly type: 'snapshotTransfer'

@@ -10,6 +10,7 @@ import { isVoter, voteResult } from './quorum.js'
 import type { CoreState } from './state.js'
 import { resolveTransfer } from './transfer.js'
 import { awaitedVoters } from './witness.js'
+import { TIMEOUTS } from './timers.js'
 
 /** Roles, terms and votes: paper, section 5.2 and 5.4.1; pre-vote and stickiness: thesis, sections 9.6 and 4.2.3. */
 
@@ -22,15 +23,12 @@ export function resetElectionTimer(state: CoreState): void {
   state.electionDeadlineMs = state.nowMs + timeoutMs + state.random.next() * timeoutMs
 }
 
-/** Caps `leaderlessTimeoutMs`, in election timeouts. A slower fsync suggests a suspended machine, or a disk too slow for any election. */
-const MAX_TIMEOUTS = 10
-
 /**
  * The election timeout while there is no leader. A vote takes two fsyncs, the candidate's and the voter's. If they outlasted the timeout,
  * candidates would keep preempting each other. This member's last fsync of its term is the estimate for both.
  */
 function leaderlessTimeoutMs({ options: { electionTimeoutMs }, hardStateWriteMs }: CoreState): number {
-  return Math.max(electionTimeoutMs, Math.min(2 * hardStateWriteMs, MAX_TIMEOUTS * electionTimeoutMs))
+  return Math.max(electionTimeoutMs, Math.min(2 * hardStateWriteMs, TIMEOUTS.maxLeaderless * electionTimeoutMs))
 }
 
 /** Follows `leaderId` and restarts the election timer. Called for each message from the current leader. */
@@ -66,7 +64,10 @@ export function becomeFollower(state: CoreState, term: Term, leaderId: MemberId 
 }
 
 function changeRole(state: CoreState, role: Role, leaderId: MemberId | null, reason: string): void {
-  if (leaderId !== null) state.awaitedVoters = []
+  if (leaderId !== null) {
+    state.awaitedVoters = []
+    state.backoff.elected(leaderId, state.term, state.nowMs)
+  }
   const wasLeader = state.role === 'leader'
   if (leaderId !== state.leaderId || role === 'leader') refuseForwardedReads(state)
   state.role = role

@@ -23,6 +23,8 @@ export interface SnapshotTransfer {
   restarts: number
   /** Why it last started again. */
   reason: string | null
+  /** Whether the last attempt failed because a copy of the state does not fit on the leader's disk. */
+  lacksSpace: boolean
 }
 
 /** The sending of one open state. The bytes from `stored` to `offset` are in flight. */
@@ -120,9 +122,8 @@ export class Progress {
 
   /** When the follower last responded in this term. */
   lastContactMs: number
-  /** The follower's latest report on its disk and event loop. */
+  /** The follower's latest report on itself. */
   health: Health = 'unknown'
-  isDiskFull = false
 
   readonly pacing: Pacing
   readonly retry: RetryState = { atMs: Infinity, count: 0 }
@@ -155,7 +156,7 @@ export class Progress {
   becomeSnapshot(index: LogIndex, nowMs: number): SnapshotTransfer {
     this.state = 'snapshot'
     this.#reset()
-    this.snapshot = { phase: 'waiting', index, atMs: nowMs, restarts: 0, reason: null }
+    this.snapshot = { phase: 'waiting', index, atMs: nowMs, restarts: 0, reason: null, lacksSpace: false }
     return this.snapshot
   }
 

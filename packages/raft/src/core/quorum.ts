@@ -57,3 +57,7 @@ function majorityVote(voters: readonly MemberId[], votes: ReadonlyMap<MemberId, 
 export function isVoter(configuration: Configuration, id: MemberId): boolean {
   return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id)
 }
+
+/** Whether the members for which `counts` is true are a quorum. */
+export const isQuorum = (configuration: Configuration, counts: (id: MemberId) => boolean): boolean =>
+  quorumValue(configuration, (id) => Number(counts(id))) === 1

@@ -2,7 +2,7 @@ import type { Entry, LogIndex, Term } from '../base/types.js'
 import { asIndex } from '../base/types.js'
 import type { AppendEntriesResponse, AppendRejection, HeartbeatResponse } from './messages.js'
 import { measureDelivery, recordLoss, yieldToBetterLeader } from './blocked-peers.js'
-import { transferIfFull } from './full-disk.js'
+import { considerHandover } from './handover.js'
 import { startRoundIfDue } from './lease.js'
 import { delayIfSpare, mustWait } from './pacing.js'
 import { isReachable, type Progress } from './progress.js'
@@ -10,7 +10,6 @@ import { confirmRound } from './read-index.js'
 import { advanceCommit, lacksCommit, notifyCommit } from './leader.js'
 import { recordResponse, startRetryTimer } from './retry.js'
 import { beginSnapshot, continueSnapshot, endSnapshot, hasOutgrownSnapshot } from './snapshot-sending.js'
-import { transferIfStalled } from './stalled-disk.js'
 import type { CoreState, Leadership } from './state.js'
 import { advanceTransfer } from './transfer.js'
 import { entriesTo, lastIndexFor } from './witness.js'
@@ -167,7 +166,7 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
   replicate(state, progress, false)
   if (!hasAdvanced) return
   if (lacksCommit(state, progress)) notifyCommit(state, leadership)
-  transferIfStalled(state, leadership, progress)
+  considerHandover(state, leadership)
   advanceTransfer(state, leadership)
 }
 
@@ -213,9 +212,7 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   confirmRound(state, leadership, progress, message)
   progress.roundTrip.responded(message.round, state.nowMs, leadership.timeout.maxMs)
   progress.health = message.health
-  progress.isDiskFull = message.diskFull === true
-  transferIfFull(state, leadership, progress)
-  transferIfStalled(state, leadership, progress)
+  considerHandover(state, leadership, progress.id)
   if (progress.snapshot !== null) {
     continueSnapshot(state, progress, progress.snapshot)
     return

@@ -4,6 +4,7 @@ import type { Progress } from './progress.js'
 import { replicate } from './replication.js'
 import { resendSnapshot } from './snapshot-chunks.js'
 import type { CoreState } from './state.js'
+import { TIMEOUTS } from './timers.js'
 
 /** Retransmission (paper, section 5.1), for networks that drop single messages. Disabled unless `retryMs` is set. */
 
@@ -15,7 +16,7 @@ export function nextRetryMs(retryMs: number, retries: number, nowMs: number): nu
 
 /** Whether the peer has been silent for so long that its snapshot transfer no longer holds back compaction. */
 export const isLongGone = ({ nowMs, options }: CoreState, { lastContactMs }: Progress): boolean =>
-  nowMs - lastContactMs >= 10 * options.electionTimeoutMs
+  nowMs - lastContactMs >= TIMEOUTS.longGone * options.electionTimeoutMs
 
 /** Starts the retry timer unless it is running or has been used up. Called after sending a request to this peer. */
 export function startRetryTimer(state: CoreState, progress: Progress): void {

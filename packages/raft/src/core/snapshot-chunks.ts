@@ -5,6 +5,7 @@ import type { Progress, SnapshotSending } from './progress.js'
 import { startRetryTimer } from './retry.js'
 import { reportRestart, reportTransfer } from './snapshot-sending.js'
 import type { CoreState } from './state.js'
+import { TIMEOUTS } from './timers.js'
 
 /**
  * Sends an open snapshot, with a window of chunks in flight. The follower responds to each chunk with the offset that it expects next.
@@ -19,10 +20,6 @@ import type { CoreState } from './state.js'
  */
 
 const NOTHING = new Uint8Array(0)
-
-/** The bounds of the timeout before a probe, in election timeouts. */
-const MIN_PROBE_TIMEOUTS = 4
-const MAX_PROBE_TIMEOUTS = 64
 
 /** A transfer reports its progress this many times. */
 const PROGRESS_REPORTS = 10
@@ -87,7 +84,10 @@ export function probeIfSilent(state: CoreState, progress: Progress): void {
     if (state.nowMs - sending.sentMs >= heartbeatIntervalMs) resendSnapshot(state, progress)
     return
   }
-  const timeoutMs = Math.min(MAX_PROBE_TIMEOUTS * electionTimeoutMs, Math.max(MIN_PROBE_TIMEOUTS * electionTimeoutMs, sending.timeoutMs))
+  const timeoutMs = Math.min(
+    TIMEOUTS.chunkProbe.max * electionTimeoutMs,
+    Math.max(TIMEOUTS.chunkProbe.min * electionTimeoutMs, sending.timeoutMs),
+  )
   if (state.nowMs - Math.max(sending.sentMs, sending.respondedMs) < timeoutMs) return
   sending.timeoutMs = 2 * timeoutMs
   sending.hasTimedOut = true

@@ -5,8 +5,8 @@ import { becomeCandidate, permitsTransfer } from './election.js'
 import type { Input } from './effects.js'
 import { sendEntries } from './replication.js'
 import type { TimeoutNow } from './messages.js'
-import { isReachable, type Progress } from './progress.js'
-import type { CoreState, Leadership } from './state.js'
+import { bestSuccessor } from './handover.js'
+import type { CoreState, Leadership, LeadershipTransfer } from './state.js'
 import { isWitness } from './witness.js'
 
 /** How many heartbeat round numbers a transfer reserves: more than a leader can use. To abort, the leader skips past all of them. */
@@ -23,30 +23,28 @@ export function startTransfer(state: CoreState, leadership: Leadership, input: E
     state.effects.transferOutcome({ ref: input.ref, target })
     return
   }
-  const progress = target === null ? undefined : leadership.progress.get(target)
-  if (target === null || progress === undefined || !mayLead(state, target)) {
-    state.effects.transferOutcome({ ref: input.ref, refused: 'INVALID' })
-    return
-  }
+  if (target === null || !mayLead(state, target)) state.effects.transferOutcome({ ref: input.ref, refused: 'INVALID' })
+  else beginTransfer(state, leadership, target, { ref: input.ref })
+}
+
+export function beginTransfer(state: CoreState, leadership: Leadership, target: MemberId, cause: LeadershipTransfer['cause']): void {
+  const progress = leadership.progress.get(target)
+  invariant(progress !== undefined, 'a leader replicates to every voter')
   // Add one round trip for the last entries, and one from TimeoutNow to the target's vote request.
   const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs) + 2 * progress.roundTrip.ms
-  leadership.transfer = { ref: input.ref, target, deadlineMs, untilRound: state.reads.currentRound + ROUNDS_OF_TRANSFER }
+  leadership.transfer = { cause, target, deadlineMs, untilRound: state.reads.currentRound + ROUNDS_OF_TRANSFER }
+  reportStep(state, leadership.transfer, 'begun')
   sendEntries(state, progress, false)
   advanceTransfer(state, leadership)
 }
 
-/** Returns the live voter with data that has the highest match index, preferring voters that are not slow. Null if there is none. */
-export function bestSuccessor(state: CoreState, leadership: Leadership): MemberId | null {
-  let best: Progress | null = null
-  for (const progress of leadership.progress.values()) {
-    const alive = isReachable(state, progress)
-    if (alive && mayLead(state, progress.id) && (best === null || isBetter(progress, best))) best = progress
-  }
-  return best?.id ?? null
+/** Tells the caller the outcome of its transfer. A transfer without a caller is reported by events instead. */
+export function reportStep(state: CoreState, { cause, target }: LeadershipTransfer, outcome: 'begun' | 'done' | 'failed'): void {
+  if (outcome === 'failed') state.backoff.failed(target, state.nowMs)
+  if ('reason' in cause) state.effects.event({ type: 'automaticTransfer', target, reason: cause.reason, outcome })
+  else if (outcome === 'done') state.effects.transferOutcome({ ref: cause.ref, target })
+  else if (outcome === 'failed') state.effects.transferOutcome({ ref: cause.ref, refused: 'TRANSFER_FAILED' })
 }
-
-const isBetter = (one: Progress, other: Progress): boolean =>
-  (one.health === 'slow') === (other.health === 'slow') ? one.matchIndex > other.matchIndex : other.health === 'slow'
 
 /** Whether the member may become leader. Witnesses may not, because they have no data, nor may outgoing voters, which would step down. */
 export const mayLead = ({ configuration }: CoreState, id: MemberId): boolean =>
@@ -75,10 +73,10 @@ export function expireTransfer(state: CoreState): void {
     // Skip the transfer's round numbers, so that followers ignore its delayed messages. Leases resume once a quorum sees a later round.
     state.reads.skipTo(transfer.untilRound)
     state.leadership.leaseAboveRound = transfer.untilRound
-    state.effects.transferOutcome({ ref: transfer.ref, refused: 'TRANSFER_FAILED' })
+    reportStep(state, transfer, 'failed')
   }
   if (state.pendingTransfer !== null && state.nowMs >= state.pendingTransfer.deadlineMs) {
-    state.effects.transferOutcome({ ref: state.pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
+    reportStep(state, state.pendingTransfer, 'failed')
     state.pendingTransfer = null
   }
 }
@@ -95,8 +93,7 @@ export function resolveTransfer(state: CoreState): void {
   const pendingTransfer = state.pendingTransfer
   if (pendingTransfer === null || state.leaderId === null) return
   state.pendingTransfer = null
-  if (state.leaderId === pendingTransfer.target) state.effects.transferOutcome({ ref: pendingTransfer.ref, target: pendingTransfer.target })
-  else state.effects.transferOutcome({ ref: pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
+  reportStep(state, pendingTransfer, state.leaderId === pendingTransfer.target ? 'done' : 'failed')
 }
 
 /** Accepts TimeoutNow only from the current leader, because an outdated one would start a needless election. */

@@ -58,7 +58,7 @@ const isWorthWaitingFor = (state: CoreState, peer: Progress): boolean =>
   isReachable(state, peer) &&
   !state.lostPeers.has(peer.id) &&
   peer.state !== 'snapshot' &&
-  !peer.isDiskFull &&
+  peer.health !== 'fullDisk' &&
   !peer.catchUp.isOverdue(allowanceMs(state, peer), state.nowMs)
 
 /** The voters with data that did not respond to this member's campaign, if a witness refused it. One of them has what the witness has. */

@@ -5,7 +5,7 @@
 import { messageOf } from '../base/errors.js'
 import { type Configuration, formatId, type MemberId } from '../base/types.js'
 import type { Clock, Timer } from '../ports/clock.js'
-import { SILENT_TIMEOUTS } from '../replica/health/reach.js'
+import { TIMEOUTS } from '../core/timers.js'
 import type { Replica, ReplicaStatus } from '../replica/replica.js'
 import type { MemberLogger } from './options.js'
 
@@ -35,7 +35,7 @@ export function findAbandoned(
 ): MemberId | undefined {
   const silenceOf = (id: MemberId | null): number =>
     id === own ? 0 : nowMs - (peers.find((peer) => peer.id === id)?.lastContactMs ?? nowMs)
-  const respondsMs = SILENT_TIMEOUTS * electionTimeoutMs
+  const respondsMs = TIMEOUTS.silent * electionTimeoutMs
   // A new leader counts each peer's silence from its election, so the longer limit must exceed the shorter one.
   const abandonedMs = Math.max(ABANDONED_MS, 2 * respondsMs)
   return pendingIn(configuration).find(({ id, replaces }) => hasMet(id) && silenceOf(id) >= abandonedMs && silenceOf(replaces) < respondsMs)

@@ -4,16 +4,17 @@
  *   balsa.member.replace   the request is JSON, `{ name, address }`; the response is empty
  */
 import { BalsaError } from '../base/errors.js'
-import type { Member } from '../base/types.js'
+import type { Member, MemberId } from '../base/types.js'
 import type { Clock } from '../ports/clock.js'
-import { decodeReached, REACH, SILENT_TIMEOUTS, SURVEY_TIMEOUTS } from '../replica/health/reach.js'
+import { TIMEOUTS } from '../core/timers.js'
+import { decodeReport, REACH } from '../replica/health/link-survey.js'
 import type { Replica } from '../replica/replica.js'
 import { describePeer } from './cluster-view.js'
 import type { MemberNetwork } from './options.js'
 
 export const REPLACE = 'balsa.member.replace'
 /** The longest that a request takes, in election timeouts. */
-export const REPLACE_TIMEOUTS: number = 4 * SURVEY_TIMEOUTS
+export const REPLACE_TIMEOUTS: number = 4 * TIMEOUTS.survey
 /** The silence after which a caller at another address may replace a member. That member may only be restarting. */
 const MOVED_SILENCE_MS = 10_000
 const EMPTY = new Uint8Array(0)
@@ -35,7 +36,7 @@ export function grantReplacements(leader: Leader): void {
 
 async function grant(leader: Leader, member: Member): Promise<void> {
   const { replica } = leader
-  const call = { timeoutMs: SURVEY_TIMEOUTS * leader.electionTimeoutMs }
+  const call = { timeoutMs: TIMEOUTS.survey * leader.electionTimeoutMs }
   const silent = silentNamesakes(leader, member)
   if (silent.length === 0) return
   // The caller may advertise an address that still leads to the member that it wants to replace. The peer link does not show that,
@@ -44,7 +45,9 @@ async function grant(leader: Leader, member: Member): Promise<void> {
   if (found.type !== 'running' || found.memberId !== member.id)
     throw new BalsaError('INVALID', `the leader must reach the new ${member.name} at ${member.address}, and does not find it there`)
   const survey = async (other: Member): Promise<void> => {
-    const reached = await replica.callPeer(other.id, REACH, EMPTY, call).then(decodeReached, (): readonly number[] => [])
+    const { reached } = await replica
+      .callPeer(other.id, REACH, EMPTY, call)
+      .then(decodeReport, () => ({ reached: [] as readonly MemberId[] }))
     const living = silent.find(({ id }) => reached.includes(id))
     if (living !== undefined) throw new BalsaError('MEMBER_EXISTS', `${describePeer(living)} is running: it responds to ${other.name}`)
   }
@@ -65,7 +68,7 @@ function silentNamesakes({ replica, clock, electionTimeoutMs }: Leader, caller: 
   const namesakes = configuration.members.filter(({ name, address }) => (name === '' ? address === caller.address : name === caller.name))
   if (namesakes.length === 0) throw new BalsaError('MEMBER_UNKNOWN', `the cluster has no member ${caller.name}`)
   for (const namesake of namesakes) {
-    const neededMs = Math.max(SILENT_TIMEOUTS * electionTimeoutMs, namesake.address === caller.address ? 0 : MOVED_SILENCE_MS)
+    const neededMs = Math.max(TIMEOUTS.silent * electionTimeoutMs, namesake.address === caller.address ? 0 : MOVED_SILENCE_MS)
     const silentMs = clock.now() - (peers.find(({ id }) => id === namesake.id)?.lastContactMs ?? Infinity)
     if (silentMs < neededMs)
       throw new BalsaError('MEMBER_EXISTS', `${describePeer(namesake)} may be running: it has not been silent for ${neededMs} ms`)

@@ -58,6 +58,6 @@ export class Fence {
     const { term, leader: to } = this.#heard
     const from = this.#id
     if (this.#confirmed === null || term > this.#confirmed) return { type: 'readIndexRequest', from, to, term, request: this.#nonce }
-    return mayDepose ? { type: 'heartbeatResponse', from, to, term: asTerm(term + 1), round: 0, stamp: 0, health: 'slow' } : null
+    return mayDepose ? { type: 'heartbeatResponse', from, to, term: asTerm(term + 1), round: 0, stamp: 0, health: 'unhealthy' } : null
   }
 }

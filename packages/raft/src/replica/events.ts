@@ -19,7 +19,7 @@ export type ReplicaEvent =
   /** Uncommitted entries were truncated. */
   | { readonly type: 'truncated'; readonly fromIndex: LogIndex; readonly lastIndex: LogIndex }
   | { readonly type: 'peer'; readonly id: MemberId; readonly up: boolean }
-  /** This leader is persistently slow, was reported unfit or has a broken link, and transfers leadership to the healthy `target`. */
+  /** This leader hands over of its own accord, because `target` would be a better leader. */
   | {
       readonly type: 'automaticTransfer'
       readonly target: MemberId

@@ -6,6 +6,8 @@ import { encodeConfiguration } from '../base/configuration-codec.js'
 import { asIndex, asMemberId, asTerm, type Configuration, type Entry, EntryType, foundingConfiguration } from '../base/types.js'
 import { ByteWriter } from '../base/bytes.js'
 import { decodeMessage, encodeMessage, laneOf, reuseMessage } from './message-codec.js'
+import { MEANING } from '../core/succession.js'
+import type { Health } from '../core/messages.js'
 
 const configuration: Configuration = {
   ...foundingConfiguration([]),
@@ -159,7 +161,7 @@ const ARBITRARIES: Record<MessageType, fc.Arbitrary<Message>> = {
     ...envelope,
     round: number,
     stamp: number,
-    health: fc.constantFrom('unknown', 'healthy', 'slow'),
+    health: fc.constantFrom(...(Object.keys(MEANING) as Health[])),
   }),
   installSnapshotResponse: fc.record({
     type: fc.constant('installSnapshotResponse'),

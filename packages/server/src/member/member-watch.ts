@@ -9,7 +9,7 @@ import type { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
 import { MeteredFileSystem, MeteredTransport } from '../base/metrics/metered-ports.js'
 
 const TRANSFER_TEXTS = {
-  begun: 'transferring leadership because this leader is slow, unhealthy or badly connected',
+  begun: 'transferring leadership to a member that would be a better leader',
   done: 'leadership transferred',
   failed: 'leadership transfer failed; retrying later',
 } as const

@@ -4,6 +4,7 @@ import {
   type Effects,
   type Entry,
   type Health,
+  type Survey,
   type Input,
   NO_EFFECTS,
   type PeerProgress,
@@ -233,12 +234,24 @@ export class ObservedCore implements ConsensusCore {
     return this.inner.entries(from, to, maxBytes)
   }
 
-  reportHealth(health: Health): void {
-    this.inner.reportHealth(health)
+  reportHealth(health: Health, reason: string): void {
+    this.inner.reportHealth(health, reason)
   }
 
-  reportStall(isStalled: boolean): void {
-    this.inner.reportStall(isStalled)
+  setCoolDown(coolDownMs: number | null): void {
+    this.inner.setCoolDown(coolDownMs)
+  }
+
+  get needsSurvey(): boolean {
+    return this.inner.needsSurvey
+  }
+
+  reportSurvey(survey: Survey): void {
+    this.inner.reportSurvey(survey)
+  }
+
+  successorIfBlocked(survey: Survey, blocked: readonly MemberId[]): MemberId | null {
+    return this.inner.successorIfBlocked(survey, blocked)
   }
 
   reportBetterLeader(id: MemberId): void {

@@ -16,6 +16,7 @@ import type { LogPosition } from './apply-loop.js'
 import type { CallOptions } from '../calls/calls.js'
 import type { Driver } from '../driver.js'
 import type { ResolvedReplicaOptions } from '../options.js'
+import { TIMEOUTS } from '../../core/timers.js'
 
 /** The key of a replica's `Recovery`. It is a symbol so that it stays out of the public API. */
 export const RECOVERY: unique symbol = Symbol('recovery')
@@ -24,8 +25,6 @@ export const APPLIED_RECORD: unique symbol = Symbol('applied record')
 /** A read option: the stale read is for diagnostics, and need not wait for the recovery. */
 export const DURING_RECOVERY: unique symbol = Symbol('during recovery')
 
-/** For this many election timeouts after the start, a read waits for a leader instead of failing at once. */
-const GRACE_TIMEOUTS = 8
 const REPLAY_PROGRESS_MS = 1000
 const READ_BYTES = 1024 * 1024
 
@@ -85,7 +84,7 @@ export class Recovery {
     this.#plan = plan
     this.#parts = parts
     this.#applying = plan.start
-    this.#graceEndMs = clock.now() + options.core.aloneAfterMs + GRACE_TIMEOUTS * options.core.electionTimeoutMs
+    this.#graceEndMs = clock.now() + options.core.aloneAfterMs + TIMEOUTS.startGrace * options.core.electionTimeoutMs
     if (record !== null) driver.applyLoop.beforeApply = (last) => this.#beforeApply(record, last)
   }
 

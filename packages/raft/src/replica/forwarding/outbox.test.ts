@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId, asTerm, EntryType } from '../../base/types.js'
-import { ACKNOWLEDGE_TIMEOUT_MS, ForwardOutbox, MAX_UNACKNOWLEDGED } from './outbox.js'
+import { ForwardOutbox, MAX_UNACKNOWLEDGED } from './outbox.js'
+import { MILLISECONDS } from '../../core/timers.js'
 
 function sending(count: number, payload = Uint8Array.of(1)) {
   const [leader, term] = [asMemberId(1), asTerm(2)]
@@ -59,7 +60,9 @@ describe('ForwardOutbox', () => {
 
   it('retransmits with backoff, then gives up', () => {
     const { outbox, ended } = sending(1)
-    expect([50, 100, 200, 300, 400, ACKNOWLEDGE_TIMEOUT_MS].filter((ms) => outbox.takeMessages(ms).length > 0)).toEqual([100, 200, 400])
+    expect([50, 100, 200, 300, 400, MILLISECONDS.forwardAcknowledgement].filter((ms) => outbox.takeMessages(ms).length > 0)).toEqual([
+      100, 200, 400,
+    ])
     expect([ended, outbox.deadlineMs]).toEqual([['OUTCOME_UNKNOWN'], Infinity])
   })
 })

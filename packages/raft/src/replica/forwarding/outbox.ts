@@ -16,6 +16,7 @@ import { NumberMap } from '../../base/number-map.js'
 import { type Entry, EntryType, type LogIndex, type MemberId, type Term } from '../../base/types.js'
 import type { Forward, ForwardResponse } from '../../wire/replica-messages.js'
 import { EarlyResults } from './early-results.js'
+import { MILLISECONDS } from '../../core/timers.js'
 
 /** The window of unacknowledged commands. One command may always be in flight, whatever its size. */
 export const MAX_UNACKNOWLEDGED = 4096
@@ -23,8 +24,6 @@ const MAX_UNACKNOWLEDGED_BYTES = 8 * 1024 * 1024
 /** The largest gap between the newest and the oldest unacknowledged sequence number. The leader must store every outcome in between. */
 const MAX_SEQUENCE_SPAN = 256 * 1024
 const MAX_MESSAGE_BYTES = 256 * 1024
-/** A command's outcome becomes unknown if the current leader does not acknowledge it within this time. */
-export const ACKNOWLEDGE_TIMEOUT_MS = 30_000
 const MAX_RESEND_BACKOFF = 8
 /** Up to this many unacknowledged bytes are retransmitted without a barrier, which would cost as much. */
 const TRIVIAL_BYTES = 128
@@ -242,8 +241,11 @@ export class ForwardOutbox<Result> {
     this.#resendAtMs = nowMs + resendMs
     for (const command of this.#sent.values()) {
       const ageMs = nowMs - command.sentAtMs
-      if (ageMs >= ACKNOWLEDGE_TIMEOUT_MS) {
-        this.fail(command, unknownOutcome(`the leader did not acknowledge the forwarded command within ${ACKNOWLEDGE_TIMEOUT_MS} ms`))
+      if (ageMs >= MILLISECONDS.forwardAcknowledgement) {
+        this.fail(
+          command,
+          unknownOutcome(`the leader did not acknowledge the forwarded command within ${MILLISECONDS.forwardAcknowledgement} ms`),
+        )
       } else if (nowMs >= command.resendAtMs) {
         command.resendAtMs = nowMs + Math.min(ageMs, MAX_RESEND_BACKOFF * resendMs)
         if (command.barrier <= this.#returnedBarrier || this.#sentBytes <= TRIVIAL_BYTES) overdue.push(command)

@@ -53,13 +53,14 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('a leader with a stalled disk loses leadership before an automatic transfer starts', async () => {
+  it('a leader with a stalled disk hands over once, and says why', async () => {
     const seen = await observed()
     const { cluster, leader, moves, elected, work } = seen
     await work(35_000)
     const release = holdSyncs(leader)
     await work(4000)
-    expect([moves, leader.replica.role]).toEqual([[], 'follower'])
+    expect(leader.replica.role).toBe('follower')
+    expect(moves).toMatchObject([{ outcome: 'begun', reason: expect.stringContaining('the disk is stalled') }, { outcome: 'done' }])
     await work(60_000)
     expect(elected).toHaveLength(1)
     release()

@@ -1,7 +1,7 @@
 /**
  * Detects a disk that has stopped responding. Heartbeats cannot show that, because a member responds to them from memory.
  *
- * A stalled member reports the stall to its core, its listeners and its leader. It refuses calls only once it has also fallen behind the
+ * A stalled member reports the stall to its listeners and its leader. It refuses calls only once it has also fallen behind the
  * cluster. Until then it either still serves them from memory, or the whole cluster waits for disks and a retry would only add work.
  */
 import { BalsaError } from '../../base/errors.js'
@@ -13,16 +13,15 @@ import type { ForwardSender } from '../forwarding/forward-sender.js'
 import type { ResolvedReplicaOptions } from '../options.js'
 import type { PeerCalls } from '../peers/peer-calls.js'
 import type { ReadTable } from '../reads/reads.js'
+import type { SpeedMeter } from './speed-meter.js'
+import { MILLISECONDS } from '../../core/timers.js'
 
-const CHECK_MS = 500
 /** The checks without progress that count as a stall. Checks are counted, not time, so that a process pause is not mistaken for one. */
 const STALLED_AFTER_CHECKS = 4
-/** A stalled follower counts as behind once its state is older than three heartbeat intervals plus this margin. */
-const MAX_LAG_MS = 1000
 
 /** The peer call that reports a stall. It is not a Raft message, because a member that cannot persist its term may not send one. */
 const REPORT_METHOD = 'balsa.stalled'
-const REPORT_VALID_MS = 3 * CHECK_MS
+const REPORT_VALID_MS = 3 * MILLISECONDS.stallCheck
 const EMPTY = new Uint8Array(0)
 
 /** Why a member makes no progress. */
@@ -36,6 +35,7 @@ interface Monitored {
   readonly core: ConsensusCore
   readonly calls: PeerCalls
   readonly reads: ReadTable
+  readonly meter: Pick<SpeedMeter, 'pendingWrite'>
   readonly applyLoop: Pick<ApplyLoop<unknown>, 'appliedIndex' | 'waitsForDisk'>
   readonly forwardSender: Pick<ForwardSender<unknown>, 'abandon'>
 }
@@ -63,8 +63,6 @@ export class StallMonitor {
   readonly #apply = new StallCounter()
   readonly #reportedAtMs = new Map<MemberId, number>()
   readonly #listeners = new Set<(stall: Stall | null) => void>()
-  #writesBegun = 0
-  #writesEnded = 0
   #current: Stall | null = null
   #earlierLeader: { readonly id: MemberId; readonly untilMs: number } | null = null
   /** The timer for the next check. It runs only while something is waiting for the disk. */
@@ -100,19 +98,11 @@ export class StallMonitor {
     this.#earlierLeader = { id, untilMs: this.#clock.now() + this.#options.core.electionTimeoutMs }
   }
 
-  writeBegan(): void {
-    this.#writesBegun++
-  }
-
-  writeEnded(): void {
-    this.#writesEnded++
-  }
-
   /** Called after each iteration of the driver. */
   update(): void {
     if (this.#current !== null && this.#reason() === null) this.#change(null)
-    if (this.#timer !== null || this.#stopped || (this.#logPosition ?? this.#applyPosition) === null) return
-    this.#timer = this.#clock.setTimer(CHECK_MS, this.#check)
+    if (this.#timer !== null || this.#stopped || (this.#member.meter.pendingWrite ?? this.#applyPosition) === null) return
+    this.#timer = this.#clock.setTimer(MILLISECONDS.stallCheck, this.#check)
   }
 
   stop(): void {
@@ -125,10 +115,6 @@ export class StallMonitor {
     return this.#member.core.leaderId ?? (earlier !== null && this.#clock.now() < earlier.untilMs ? earlier.id : null)
   }
 
-  get #logPosition(): number | null {
-    return this.#writesBegun > this.#writesEnded ? this.#writesEnded : null
-  }
-
   get #applyPosition(): number | null {
     const { waitsForDisk, appliedIndex } = this.#member.applyLoop
     return waitsForDisk ? appliedIndex : null
@@ -136,7 +122,7 @@ export class StallMonitor {
 
   readonly #check = (): void => {
     this.#timer = null
-    this.#log.check(this.#logPosition)
+    this.#log.check(this.#member.meter.pendingWrite)
     this.#apply.check(this.#applyPosition)
     const reason = this.#reason()
     if (reason !== null) this.#stalled(reason)
@@ -144,19 +130,19 @@ export class StallMonitor {
   }
 
   #reason(): string | null {
-    const isLogStalled = this.#log.isStalledAt(this.#logPosition)
+    const isLogStalled = this.#log.isStalledAt(this.#member.meter.pendingWrite)
     if (!isLogStalled && !this.#apply.isStalledAt(this.#applyPosition)) return null
     // On a full disk, report a stall only once the member is behind. Until then it keeps serving reads (core/full-disk.ts).
     if (this.#options.core.disk?.isFull === true) return this.#isBehind() ? 'no space is left' : null
     const waiting = isLogStalled ? 'a write to the log' : 'applying the log'
-    return `${waiting} has waited for more than ${(STALLED_AFTER_CHECKS * CHECK_MS) / 1000} s`
+    return `${waiting} has waited for more than ${(STALLED_AFTER_CHECKS * MILLISECONDS.stallCheck) / 1000} s`
   }
 
   #isBehind(): boolean {
     const { core, applyLoop } = this.#member
     if (this.#leaderId === null || core.leaderId === core.id) return false
     const nowMs = this.#clock.now()
-    return nowMs - core.freshAsOfMs(applyLoop.appliedIndex, nowMs) > MAX_LAG_MS + 3 * this.#options.core.heartbeatIntervalMs
+    return nowMs - core.freshAsOfMs(applyLoop.appliedIndex, nowMs) > MILLISECONDS.stallLag + 3 * this.#options.core.heartbeatIntervalMs
   }
 
   #stalled(reason: string): void {
@@ -165,7 +151,7 @@ export class StallMonitor {
     const refusal = this.#isBehind() ? stalledError(reason) : null
     this.#change({ reason, refusal })
     // A lost report is repeated by the next check.
-    if (leaderId !== null) calls.call(leaderId, REPORT_METHOD, EMPTY, { timeoutMs: CHECK_MS }).catch(() => undefined)
+    if (leaderId !== null) calls.call(leaderId, REPORT_METHOD, EMPTY, { timeoutMs: MILLISECONDS.stallCheck }).catch(() => undefined)
     if (refusal === null) return
     reads.refuseLinearizable(refusal)
     // Keep `exactlyOnce` commands pending: their session lives in this process, so they cannot be retried safely on another member.
@@ -176,7 +162,6 @@ export class StallMonitor {
     const hasChanged = (stall === null) !== (this.#current === null)
     this.#current = stall
     if (!hasChanged) return
-    this.#member.core.reportStall?.(stall !== null)
     // Defer the calls, so that a listener that throws cannot stop the replica.
     for (const listener of this.#listeners) this.#clock.defer(() => listener(stall))
   }

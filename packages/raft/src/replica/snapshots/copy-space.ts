@@ -3,12 +3,7 @@ import type { SnapshotMeta } from '../../base/types.js'
 import type { Clock } from '../../ports/clock.js'
 import { isDiskFull } from '../../space/disk-space.js'
 import type { SpaceKeeper } from '../../space/space-keeper.js'
-
-/** After a failure, the pause before the state is read again doubles between these bounds. */
-const MIN_PAUSE_MS = 30_000
-const MAX_PAUSE_MS = 600_000
-/** If nothing is applied for this long, a transfer needs no room for new writes. The quorum may be waiting for it. */
-const QUIET_MS = 15_000
+import { MILLISECONDS } from '../../core/timers.js'
 
 const MIB = 1024 * 1024
 
@@ -50,6 +45,18 @@ export class CopySpace {
 
   constructor(parts: CopyParts) {
     this.#parts = parts
+  }
+
+  /** The free bytes that a copy needs, as the last failed attempt has shown. 0 if it succeeded. */
+  get neededBytes(): number {
+    return this.#failure === null ? 0 : this.#neededBytes(this.#failure)
+  }
+
+  /** The free bytes to report to a leader. They count as 0 while a copy is known not to fit. Infinity if unknown. */
+  get usableBytes(): number {
+    const failure = this.#failure
+    if (failure === null || this.#parts.clock.now() >= failure.atMs + failure.pauseMs) return this.#freeBytes
+    return failure.isReported && this.#freeBytes >= this.neededBytes ? this.#freeBytes : 0
   }
 
   /** Calls `write`, or throws NO_SPACE (refused) with the bytes that the copy needs. */
@@ -118,7 +125,7 @@ export class CopySpace {
 
   #neededBytes({ copyBytes, marginBytes }: Failure): number {
     const { clock, space } = this.#parts
-    return copyBytes + Math.max(space?.leastBytes ?? 0, clock.now() - this.#applied.atMs < QUIET_MS ? marginBytes : 0)
+    return copyBytes + Math.max(space?.leastBytes ?? 0, clock.now() - this.#applied.atMs < MILLISECONDS.copyQuiet ? marginBytes : 0)
   }
 
   get #freeBytes(): number {
@@ -126,4 +133,4 @@ export class CopySpace {
   }
 }
 
-const longer = (pauseMs: number): number => Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, 2 * pauseMs))
+const longer = (pauseMs: number): number => Math.min(MILLISECONDS.copyRetry.max, Math.max(MILLISECONDS.copyRetry.min, 2 * pauseMs))

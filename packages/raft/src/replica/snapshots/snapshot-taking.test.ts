@@ -187,6 +187,7 @@ describe('snapshots triggered by log size', () => {
         matchIndex: asIndex(0),
         nextIndex: asIndex(1),
         lastContactMs: 0,
+        fitness: 'unknown',
         health: 'unknown',
         rounds: null,
       },

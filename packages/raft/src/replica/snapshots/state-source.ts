@@ -12,9 +12,7 @@ import { RateLimiter } from './rate-limiter.js'
 import type { MemberId } from '../../base/types.js'
 import { ByteWriter } from '../../base/bytes.js'
 import { drawNonce, decodeStateRequest, encodeStateChunk, STATE_CHUNK_BYTES, STATE_METHOD, type StateRequest } from './state-messages.js'
-
-/** A transfer is closed after this long without a request, because its open snapshot holds disk space. */
-const IDLE_MS = 30_000
+import { MILLISECONDS } from '../../core/timers.js'
 
 interface SourceParts {
   readonly core: ConsensusCore
@@ -134,7 +132,7 @@ export class StateSource {
   #keep(peer: MemberId, transfer: Transfer): void {
     this.#transfers.set(peer, transfer)
     transfer.expiry?.cancel()
-    transfer.expiry = this.#parts.clock.setTimer(IDLE_MS, () => this.#close(peer))
+    transfer.expiry = this.#parts.clock.setTimer(MILLISECONDS.repairIdle, () => this.#close(peer))
   }
 
   #close(peer: MemberId): void {

@@ -1,5 +1,5 @@
+import { DEFAULT_COOL_DOWN_MS } from '../../core/handover-backoff.js'
 import type { Health } from '../../core/messages.js'
-import type { LogIndex, MemberId } from '../../base/types.js'
 
 /** When a member counts as slow, and when a slow leader transfers leadership. Times in ms. */
 export interface SlownessPolicy {
@@ -11,18 +11,25 @@ export interface SlownessPolicy {
   readonly slowDiskMs: number
   /** A window is slow if timers fired at least this late on average. */
   readonly slowTimerMs: number
-  /** No automatic transfer starts within this time of an election or of the previous attempt. */
+  /** A slow or unfit leader stays for this time after its election, and after a failed attempt to hand over to the same member. */
   readonly coolDownMs: number
 }
 
 /** The default policy. Its thresholds are far above a healthy machine's delays, so only sustained slowness triggers a transfer. */
-export const DEFAULT_SLOWNESS: SlownessPolicy = { windowMs: 1000, windows: 5, slowDiskMs: 100, slowTimerMs: 50, coolDownMs: 30_000 }
+export const DEFAULT_SLOWNESS: SlownessPolicy = {
+  windowMs: 1000,
+  windows: 5,
+  slowDiskMs: 100,
+  slowTimerMs: 50,
+  coolDownMs: DEFAULT_COOL_DOWN_MS,
+}
 
 /** Measures this member's disk and event loop. */
-export class SlownessMeter {
+export class SpeedMeter {
   readonly #policy: SlownessPolicy
   #windowBeganMs: number
   #writes = 0
+  #completedWrites = 0
   #writesMs = 0
   #timers = 0
   #latenessMs = 0
@@ -47,6 +54,12 @@ export class SlownessMeter {
     return this.#reason
   }
 
+  /** The number of the oldest log write in flight, or null. */
+  get pendingWrite(): number | null {
+    return this.#inFlight.length > 0 ? this.#completedWrites : null
+  }
+
+  /** Called when a log write starts. */
   writeBegan(nowMs: number): void {
     this.#inFlight.push(nowMs)
   }
@@ -55,6 +68,7 @@ export class SlownessMeter {
     const beganMs = this.#inFlight.shift()
     if (beganMs === undefined) return
     this.#writes++
+    this.#completedWrites++
     this.#writesMs += nowMs - beganMs
   }
 
@@ -63,9 +77,9 @@ export class SlownessMeter {
     this.#latenessMs += Math.max(0, latenessMs)
   }
 
-  /** Evaluates the window if it has ended, and returns whether it has. A pause of any length counts as one window. */
-  advance(nowMs: number): boolean {
-    if (nowMs - this.#windowBeganMs < this.#policy.windowMs) return false
+  /** Evaluates the window if it has ended. A pause of any length counts as one window. */
+  advance(nowMs: number): void {
+    if (nowMs - this.#windowBeganMs < this.#policy.windowMs) return
     const slow = this.#slowReason(nowMs)
     this.#windowBeganMs = nowMs
     this.#writes = 0
@@ -73,7 +87,6 @@ export class SlownessMeter {
     this.#timers = 0
     this.#latenessMs = 0
     if (slow !== null) this.#count(slow)
-    return true
   }
 
   /** Returns why the window was slow, false if it was not, or null if nothing was measured. */
@@ -100,46 +113,7 @@ export class SlownessMeter {
     if (slow !== false) this.#reason = slow
     if (this.#slowWindows >= windows) this.#health = 'slow'
     else if (this.#goodWindows >= windows) this.#health = 'healthy'
-    // One slow window already disqualifies this member as the target of a transfer.
+    // One slow window already disqualifies this member as the successor of a slow leader.
     else if (this.#slowWindows > 0 && this.#health === 'healthy') this.#health = 'unknown'
-  }
-}
-
-/** A possible target of a leadership transfer. */
-export interface Candidate {
-  readonly id: MemberId
-  readonly health: Health
-  readonly matchIndex: LogIndex
-  readonly lastContactMs: number
-  /** Whether the peer is a voter, not a witness, and in the `replicate` state. */
-  readonly eligible: boolean
-}
-
-/** Decides when a slow leader transfers leadership. */
-export class TransferDecider {
-  readonly #policy: SlownessPolicy
-  #term = -1
-  #notBeforeMs = Infinity
-
-  constructor(policy: SlownessPolicy) {
-    this.#policy = policy
-  }
-
-  /** The target to transfer to now: the healthy follower with the highest match index. Null if no transfer is due or none is healthy. */
-  decide(own: Health, term: number, candidates: readonly Candidate[], nowMs: number): MemberId | null {
-    const { windowMs, coolDownMs } = this.#policy
-    if (term !== this.#term) {
-      this.#term = term
-      this.#notBeforeMs = nowMs + coolDownMs
-    }
-    if (own !== 'slow' || nowMs < this.#notBeforeMs) return null
-    let best: Candidate | null = null
-    for (const candidate of candidates) {
-      const fit = candidate.eligible && candidate.health === 'healthy' && nowMs - candidate.lastContactMs < windowMs
-      if (fit && candidate.matchIndex > (best?.matchIndex ?? -1)) best = candidate
-    }
-    if (best === null) return null
-    this.#notBeforeMs = nowMs + coolDownMs
-    return best.id
   }
 }

@@ -1,0 +1,79 @@
+import { describe, expect, it } from 'vitest'
+import { asIndex, asMemberId } from '../base/types.js'
+import { ackFrom, heartbeatAnswer, IsolatedCore, refusalFrom, snapshotOf } from '../testing/core/isolated-core.test-support.js'
+import type { SurveyReport } from './handover.js'
+import type { Health, Message } from './messages.js'
+
+const ALL = [1, 2, 3].map(asMemberId)
+
+/** Gives the leader a survey and a heartbeat response from each peer. Returns the peers that it then tells to campaign. */
+function survey(node: IsolatedCore, reports: Record<number, Partial<SurveyReport> & { health?: Health }>): number[] {
+  const entries = Object.entries(reports).map(
+    ([id, report]) => [asMemberId(Number(id)), { reached: ALL, hasSpace: true, ...report }] as const,
+  )
+  const respond = (): void => {
+    for (const [id, { health = 'healthy' }] of entries) node.receive({ ...heartbeatAnswer(id, node.core.term), health } as Message)
+  }
+  respond()
+  node.core.reportSurvey({ beganMs: node.nowMs, reports: new Map(entries) })
+  node.tick(50)
+  respond()
+  return [...new Set(node.outbox().flatMap(({ type, to }) => (type === 'timeoutNow' ? [to] : [])))]
+}
+
+describe('a copy of the state that does not fit', () => {
+  /** Member 3 needs a snapshot, and member 2 is up to date. */
+  function withFailedCopy(): IsolatedCore {
+    const node = new IsolatedCore({ checkQuorum: false, log: [1, 1, 1, 1, 1] }).lead()
+    node.receive(ackFrom(2, 2, 6))
+    node.step({ type: 'applied', index: asIndex(6) })
+    node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(5) })
+    node.receive(refusalFrom(3, 2, 5, { from: 3, last: 2 }))
+    expect(node.core.needsSurvey).toBe(false)
+    node.step({ type: 'snapshotReadFailed', peer: asMemberId(3), needsSpace: true })
+    return node
+  }
+
+  it('makes the leader hand over as soon as a peer reports the space, and not before', () => {
+    const node = withFailedCopy()
+    expect(node.core.needsSurvey).toBe(true)
+    expect(survey(node, { 2: { hasSpace: false }, 3: {} })).toEqual([])
+    expect(survey(node, { 2: {}, 3: {} })).toEqual([2])
+  })
+
+  it('causes no handover to a peer that does not reach the member that needs the copy', () => {
+    expect(survey(withFailedCopy(), { 2: { reached: ALL.slice(0, 2) }, 3: {} })).toEqual([])
+  })
+
+  it('causes a handover even if those for slowness are turned off', () => {
+    const node = withFailedCopy()
+    node.core.setCoolDown(null)
+    expect(survey(node, { 2: {}, 3: {} })).toEqual([2])
+  })
+})
+
+function leaderWith(health: Health): IsolatedCore {
+  const node = new IsolatedCore({ checkQuorum: false }).lead()
+  for (const id of [2, 3]) node.receive(ackFrom(id, 1, 1))
+  node.core.reportHealth(health, 'a test')
+  return node
+}
+
+describe('a stalled leader', () => {
+  it('hands over to a slow peer', () => {
+    expect(survey(leaderWith('stalledDisk'), { 2: { health: 'slow' }, 3: { health: 'reportedUnfit' } })).toEqual([2])
+  })
+
+  it('stays if the others cannot elect a leader without its vote', () => {
+    expect(survey(leaderWith('stalledDisk'), { 2: {}, 3: { health: 'stalledDisk' } })).toEqual([])
+    const [one, two, three] = [asMemberId(1), asMemberId(2), asMemberId(3)]
+    expect(survey(leaderWith('stalledDisk'), { 2: { reached: [one, two] }, 3: { reached: [one, three] } })).toEqual([])
+  })
+})
+
+it('a slow leader stays for the cool-down after its election', () => {
+  const node = leaderWith('slow')
+  expect(survey(node, { 2: { health: 'slow' }, 3: {} })).toEqual([])
+  node.tick(30_000)
+  expect(survey(node, { 2: { health: 'slow' }, 3: {} })).toEqual([3])
+})
