@@ -70,7 +70,7 @@ function wouldWin(state: CoreState, { progress }: Leadership, report: SurveyRepo
 }
 
 function urgencyOf({ health }: Standing, by: Criterion): Urgency {
-  if (MEANING[health].ability === 0) return 'outage'
+  if (!MEANING[health].canCommit) return 'outage'
   return by === 'reach' || by === 'space' ? 'memberLeftOut' : 'preference'
 }
 
@@ -110,12 +110,12 @@ export const bestSuccessor = (state: CoreState, leadership: Leadership): MemberI
   pickSuccessor(peerStandings(state, leadership, currentSurvey(state, leadership)), null)?.id ?? null
 
 /**
- * Called at each tick and each response. `reporter` is the peer that has just reported its health. A leader that can write looks only once
+ * Called at each tick and each response. `reporter` is the peer that has just reported its health. A leader that can commit looks only once
  * in a heartbeat interval.
  */
 export function considerHandover(state: CoreState, leadership: Leadership, reporter?: MemberId): void {
   const { nowMs, health } = state
-  if (nowMs < leadership.considerAtMs && MEANING[health].ability > 0) return
+  if (nowMs < leadership.considerAtMs && MEANING[health].canCommit) return
   leadership.considerAtMs = nowMs + state.options.heartbeatIntervalMs
   for (const peer of leadership.peers) if (isSilent(state, peer)) state.backoff.silent(peer.id, nowMs)
   const survey = currentSurvey(state, leadership)

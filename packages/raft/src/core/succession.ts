@@ -10,19 +10,16 @@ import type { Health } from './messages.js'
 /** How well a member could lead. `reluctant`: it would rather not. `unknown`: it has not measured itself yet, or gives no details. */
 export type Fitness = 'fit' | 'reluctant' | 'cannotLead' | 'cannotWrite' | 'unknown'
 
-/**
- * What each report means. A member that is reported unfit can still commit, so it ranks above one that cannot, and is the last resort.
- * A member whose large messages are lost commits as little as one that cannot write.
- */
-export const MEANING: Readonly<Record<Health, { readonly fitness: Fitness; readonly ability: number; readonly speed: number }>> = {
-  healthy: { fitness: 'fit', ability: 2, speed: 2 },
-  unknown: { fitness: 'unknown', ability: 2, speed: 1 },
-  slow: { fitness: 'reluctant', ability: 2, speed: 0 },
-  reportedUnfit: { fitness: 'cannotLead', ability: 1, speed: 0 },
-  largeMessagesLost: { fitness: 'cannotLead', ability: 0, speed: 0 },
-  fullDisk: { fitness: 'cannotWrite', ability: 0, speed: 0 },
-  stalledDisk: { fitness: 'cannotWrite', ability: 0, speed: 0 },
-  unhealthy: { fitness: 'unknown', ability: 0, speed: 0 },
+/** What each report means. `speed` orders the members that can commit. */
+export const MEANING: Readonly<Record<Health, { readonly fitness: Fitness; readonly canCommit: boolean; readonly speed: number }>> = {
+  healthy: { fitness: 'fit', canCommit: true, speed: 3 },
+  unknown: { fitness: 'unknown', canCommit: true, speed: 2 },
+  slow: { fitness: 'reluctant', canCommit: true, speed: 1 },
+  reportedUnfit: { fitness: 'reluctant', canCommit: true, speed: 0 },
+  largeMessagesLost: { fitness: 'cannotLead', canCommit: false, speed: 0 },
+  fullDisk: { fitness: 'cannotWrite', canCommit: false, speed: 0 },
+  stalledDisk: { fitness: 'cannotWrite', canCommit: false, speed: 0 },
+  unhealthy: { fitness: 'unknown', canCommit: false, speed: 0 },
 }
 
 /** The facts about one member that may lead. */
@@ -40,7 +37,7 @@ export interface Standing {
 
 /** The criteria of the order. Each counts only if those before it are equal. */
 const CRITERIA = {
-  ability: ({ health }: Standing): number => MEANING[health].ability,
+  ability: ({ health }: Standing): number => Number(MEANING[health].canCommit),
   log: ({ isCurrent }: Standing): number => Number(isCurrent),
   reach: ({ reach }: Standing): number => reach,
   space: ({ hasSpace }: Standing): number => Number(hasSpace),
@@ -58,8 +55,10 @@ function compare(one: Standing, other: Standing): { readonly by: Criterion; read
 
 /** Returns why the peer would be a better leader, or null if it would not. */
 export function advantageOf(peer: Standing, leader: Standing): Criterion | null {
-  if (CRITERIA.ability(peer) === 0) return null
+  if (!MEANING[peer.health].canCommit) return null
   const { by, margin } = compare(peer, leader)
+  // A member that is reported unfit takes over only to end an outage.
+  if (peer.health === 'reportedUnfit' && by !== 'ability') return null
   // Unknown speed lies between slow and healthy, and may turn out to be either.
   return margin >= (by === 'speed' ? 2 : 1) ? by : null
 }

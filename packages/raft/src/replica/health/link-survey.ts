@@ -62,7 +62,7 @@ export class LinkSurvey {
   readonly #timeoutMs: number
   /** The followers that have reported themselves as blocked since the last check. */
   readonly #reporters = new Set<MemberId>()
-  /** How many checks in a row have found forwarded commands pending at this last index. */
+  /** How many checks have found forwarded commands pending at this last index. A caller's pause between attempts does not reset it. */
   #forwarding = { lastIndex: 0, checks: 0 }
   #hasFault = false
   #checkAtMs = -Infinity
@@ -129,8 +129,8 @@ export class LinkSurvey {
   /** If only this member writes, the leader has no entries to send, and cannot notice the fault. */
   #checkForwarding(leaderId: MemberId): void {
     const { core, calls, forwardSender } = this.#member
-    const isWaiting = forwardSender.pending > 0 && core.lastIndex === this.#forwarding.lastIndex
-    this.#forwarding = { lastIndex: core.lastIndex, checks: isWaiting ? this.#forwarding.checks + 1 : 0 }
+    if (core.lastIndex !== this.#forwarding.lastIndex) this.#forwarding = { lastIndex: core.lastIndex, checks: 0 }
+    else if (forwardSender.pending > 0) this.#forwarding.checks++
     if (this.#forwarding.checks < TIMEOUTS.blockedForwarding) return
     this.#forwarding.checks = 0
     calls.call(leaderId, BLOCKED, EMPTY, { timeoutMs: this.#timeoutMs }).catch(() => undefined)
