@@ -225,9 +225,10 @@ class MajorityPhase {
     const voters = this.#configuration?.voters ?? []
     const isLinked = (id: number): boolean => network.link(leaderId, id).cuts.size + network.link(id, leaderId).cuts.size === 0
     const healthy = this.#majority.filter(({ id }) => voters.includes(id))
-    // Beside a cut link, only a third voter with data can reach all of them.
+    // Beside a cut link, only a third voter with data can reach all of them. If it is reported unfit, it does not take over for that.
     const ends = this.#conditions.flatMap(({ name, member, other }) => (name === 'cutLink' ? [member, other] : []))
-    const hasBridge = healthy.some((member) => !member.isWitness && !ends.includes(member))
+    const unfit = this.#conditions.filter(({ name }) => name === 'unfit').map(({ member }) => member)
+    const hasBridge = healthy.some((member) => !member.isWitness && !ends.includes(member) && !unfit.includes(member))
     const mayMissOne = ends.length > 0 && (this.#minority.length > 0 || !hasBridge)
     const mayStay = voters.filter(isLinked).length > healthy.length || mayMissOne || this.#nemesis.plan.service?.upgrade === true
     return healthy.filter(({ id, isWitness }) => !isWitness && (isLinked(id) || !mayStay))

@@ -91,6 +91,16 @@ describe('a leader with a wrong MTU', () => {
     expect(handover.value).toBe(other.id)
     expect(await writesWithin(world, successor, LARGE, 1000)).toBe(true)
   })
+
+  it('does not get leadership back for a member that only it reaches, and reaches with large messages too', async () => {
+    const { world, leader, first, second, changeLinks, elections } = await start(5)
+    for (const other of world.members) if (other !== leader) cutLink(world, second, other)
+    changeLinks(leader, wrongMtu, ['out'])
+    world.network.link(leader.id, second.id).mtuBytes = Infinity
+    expect(await writesWithin(world, first, LARGE, 20_000)).toBe(true)
+    const { failed } = await writeAt(world, first, LARGE, 3 * MINUTE_MS, 'end')
+    expect({ failed, elections: elections() }).toEqual({ failed: 0, elections: 1 })
+  })
 })
 
 describe('the only member that reaches both others', () => {
@@ -170,5 +180,18 @@ describe('a copy of the state for a member that is behind', () => {
     expect(await converges(15_000)).toBe(true)
     expect(cluster.leader()?.id).toBe(follower.id)
     expect(replicaOf(follower).term - term).toBeLessThanOrEqual(2)
+  })
+
+  it('is completed by a slow leader, if the faster member has no space', async () => {
+    const { cluster, leader, receiver, third, leaveTooLittle, converges } = await withoutSpace()
+    const { term } = replicaOf(leader)
+    cluster.heal(leader)
+    leaveTooLittle(third)
+    keepBusy(cluster.world, leader)
+    // The copy takes 100 s.
+    cluster.lane.bytesPerMs = 2
+    cluster.revive(receiver)
+    expect(await converges(10 * MINUTE_MS)).toBe(true)
+    expect(replicaOf(receiver).term).toBe(term)
   })
 })
