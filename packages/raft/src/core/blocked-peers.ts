@@ -93,9 +93,11 @@ export function yieldToBetterLeader(state: CoreState, leadership: Leadership, pe
   const { betterLeader } = leadership
   if (betterLeader?.id !== peer.id || state.nowMs >= betterLeader.untilMs || !mayLead(state, peer.id)) return false
   const reason = 'its heartbeats reach a majority, but its entries do not'
-  if (leadership.transfer !== null) reportStep(state, leadership.transfer, 'failed')
-  leadership.transfer = { cause: { reason }, target: peer.id, deadlineMs: state.nowMs, untilRound: state.reads.currentRound }
-  reportStep(state, leadership.transfer, 'begun')
+  // A transfer that is already in progress gets its own outcome.
+  if (leadership.transfer === null) {
+    leadership.transfer = { cause: { reason }, target: peer.id, deadlineMs: state.nowMs, untilRound: state.reads.currentRound }
+    reportStep(state, leadership.transfer, 'begun')
+  }
   sendTimeoutNow(state, peer.id)
   state.abstainsUntilMs = state.nowMs + TIMEOUTS.abstain * state.options.electionTimeoutMs
   becomeFollower(state, state.term, null, reason)

@@ -21,14 +21,19 @@ function survey(node: IsolatedCore, reports: Record<number, Partial<SurveyReport
   return [...new Set(node.outbox().flatMap(({ type, to }) => (type === 'timeoutNow' ? [to] : [])))]
 }
 
+/** Member 3 needs a snapshot, and member 2 is up to date. */
+function withPeerBehind(): IsolatedCore {
+  const node = new IsolatedCore({ checkQuorum: false, log: [1, 1, 1, 1, 1] }).lead()
+  node.receive(ackFrom(2, 2, 6))
+  node.step({ type: 'applied', index: asIndex(6) })
+  node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(5) })
+  node.receive(refusalFrom(3, 2, 5, { from: 3, last: 2 }))
+  return node
+}
+
 describe('a copy of the state that does not fit', () => {
-  /** Member 3 needs a snapshot, and member 2 is up to date. */
   function withFailedCopy(): IsolatedCore {
-    const node = new IsolatedCore({ checkQuorum: false, log: [1, 1, 1, 1, 1] }).lead()
-    node.receive(ackFrom(2, 2, 6))
-    node.step({ type: 'applied', index: asIndex(6) })
-    node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(5) })
-    node.receive(refusalFrom(3, 2, 5, { from: 3, last: 2 }))
+    const node = withPeerBehind()
     expect(node.core.needsSurvey).toBe(false)
     node.step({ type: 'snapshotReadFailed', peer: asMemberId(3), needsSpace: true })
     return node
@@ -43,6 +48,11 @@ describe('a copy of the state that does not fit', () => {
 
   it('causes no handover to a peer that does not reach the member that needs the copy', () => {
     expect(survey(withFailedCopy(), { 2: { reached: ALL.slice(0, 2) }, 3: {} })).toEqual([])
+  })
+
+  it('causes no handover to a peer without space while the member that needs the copy falls silent', () => {
+    const node = withFailedCopy()
+    for (let elapsedMs = 0; elapsedMs < 900; elapsedMs += 50) expect(survey(node, { 2: { hasSpace: false } })).toEqual([])
   })
 
   it('causes a handover even if those for slowness are turned off', () => {
@@ -64,6 +74,14 @@ describe('a stalled leader', () => {
     expect(survey(leaderWith('stalledDisk'), { 2: { health: 'slow' }, 3: { health: 'reportedUnfit' } })).toEqual([2])
   })
 
+  it('stays if the writes of its peers take longer than a transfer may', () => {
+    const node = leaderWith('stalledDisk')
+    node.propose('a')
+    node.tick(3000)
+    for (const id of [2, 3]) node.receive(ackFrom(id, 1, 2))
+    expect(survey(node, { 2: { health: 'slow' }, 3: { health: 'slow' } })).toEqual([])
+  })
+
   it('stays if the others cannot elect a leader without its vote', () => {
     expect(survey(leaderWith('stalledDisk'), { 2: {}, 3: { health: 'stalledDisk' } })).toEqual([])
     const [one, two, three] = [asMemberId(1), asMemberId(2), asMemberId(3)]
@@ -76,4 +94,13 @@ it('a slow leader stays for the cool-down after its election', () => {
   expect(survey(node, { 2: { health: 'slow' }, 3: {} })).toEqual([])
   node.tick(30_000)
   expect(survey(node, { 2: { health: 'slow' }, 3: {} })).toEqual([3])
+})
+
+it('a slow leader stays while it prepares a snapshot for a peer', () => {
+  const node = withPeerBehind()
+  node.core.reportHealth('slow', 'a test')
+  node.tick(30_000)
+  expect(survey(node, { 2: {}, 3: {} })).toEqual([])
+  node.step({ type: 'snapshotReadFailed', peer: asMemberId(3) })
+  expect(survey(node, { 2: {}, 3: {} })).toEqual([2])
 })

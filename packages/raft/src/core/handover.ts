@@ -6,6 +6,7 @@ import type { MemberId } from '../base/types.js'
 import type { Urgency } from './handover-backoff.js'
 import { allowanceMs, isReachable, type Progress } from './progress.js'
 import { isQuorum, isVoter } from './quorum.js'
+import { hasHandle } from './snapshot-sending.js'
 import type { CoreState, Leadership } from './state.js'
 import { advantageOf, type Criterion, MEANING, pickSuccessor, type Standing } from './succession.js'
 import { TIMEOUTS } from './timers.js'
@@ -32,19 +33,31 @@ function reachOf({ configuration }: CoreState, reached: readonly MemberId[]): nu
   return members.reduce((sum, { id }) => sum + (isVoter(configuration, id) ? configuration.members.length : 1), 0)
 }
 
+function isCurrent(state: CoreState, peer: Progress): boolean {
+  const limitMs = allowanceMs(state, peer)
+  // If its writes take longer than a transfer may, every attempt would fail, and refuse proposals meanwhile.
+  if (peer.state !== 'replicate' || (MEANING[peer.health].fitness === 'reluctant' && peer.catchUp.isOverdue(limitMs, state.nowMs)))
+    return false
+  // Under writes, a distant voter always trails the commit index. The transfer brings it up to date.
+  return peer.matchIndex >= state.commitIndex || peer.keepsUp(state.log.lastIndex, state.nowMs, limitMs)
+}
+
 /** The standings of the live peers that may lead. A peer without a report ranks as if it reached nobody. */
 export function peerStandings(state: CoreState, { peers }: Leadership, survey: Survey | null): Standing[] {
-  const live = peers.filter((peer) => isReachable(state, peer))
-  const isCopyNeeded = live.some(({ snapshot }) => snapshot !== null)
+  const isCopyNeeded = peers.some((peer) => peer.snapshot !== null && !isSilent(state, peer))
   const standingOf = (peer: Progress): Standing => {
     const { id, health, matchIndex } = peer
     const { reached = [], hasSpace = true } = survey?.reports.get(id) ?? {}
-    // Under writes, a distant voter always trails the commit index. The transfer brings it up to date.
-    const keepsUp = matchIndex >= state.commitIndex || peer.keepsUp(state.log.lastIndex, state.nowMs, allowanceMs(state, peer))
-    const isCurrent = peer.state === 'replicate' && keepsUp
-    return { id, health, isCurrent, reach: reachOf(state, reached), hasSpace: hasSpace || !isCopyNeeded, matchIndex }
+    return {
+      id,
+      health,
+      isCurrent: isCurrent(state, peer),
+      reach: reachOf(state, reached),
+      hasSpace: hasSpace || !isCopyNeeded,
+      matchIndex,
+    }
   }
-  return live.filter(({ id }) => mayLead(state, id)).map(standingOf)
+  return peers.filter((peer) => isReachable(state, peer) && mayLead(state, peer.id)).map(standingOf)
 }
 
 export function ownStanding(state: CoreState, { peers }: Leadership, survey: Survey | null): Standing {
@@ -78,11 +91,16 @@ function urgencyOf({ health }: Standing, by: Criterion): Urgency {
 function betterLeader(state: CoreState, leadership: Leadership, survey: Survey | null): { id: MemberId; by: Criterion } | null {
   const own = ownStanding(state, leadership, survey)
   const isSurveyOver = survey !== null && state.nowMs - survey.beganMs >= TIMEOUTS.survey * state.options.electionTimeoutMs
+  // A handover would abort the transfer, which may itself be what makes this leader slow.
+  const isSendingState = leadership.peers.some(
+    (peer) => peer.snapshot !== null && hasHandle(peer.snapshot) && !peer.delivery.isBlocked && !isSilent(state, peer),
+  )
   const isEligible = (peer: Standing): boolean => {
     const by = advantageOf(peer, own)
     if (by === null || !peer.isCurrent || (by === 'reach' && !isSurveyOver)) return false
     const urgency = urgencyOf(own, by)
-    const isWanted = state.prefersBetterLeaders || urgency === 'outage' || by === 'space'
+    const isNeeded = urgency === 'outage' || (peer.hasSpace && !own.hasSpace)
+    const isWanted = isNeeded || (state.prefersBetterLeaders && !(urgency === 'preference' && isSendingState))
     return isWanted && state.backoff.permits(peer.id, urgency, state.nowMs) && wouldWin(state, leadership, survey?.reports.get(peer.id))
   }
   const successor = pickSuccessor(peerStandings(state, leadership, survey).filter(isEligible), own)

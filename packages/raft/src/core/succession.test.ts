@@ -66,6 +66,7 @@ it.each<[string, Partial<Standing>, Partial<Standing>, string | null]>([
   ['a slow leader and a healthy peer without space for a copy', { health: 'slow' }, { hasSpace: false }, null],
   ['a badly connected leader and a peer that is reported unfit', { reach: 2 }, { health: 'reportedUnfit' }, null],
   ['an unfit leader and a healthy peer that reaches fewer members', { health: 'reportedUnfit' }, { reach: 2 }, null],
+  ['an unfit leader and a peer that has not measured itself', { health: 'reportedUnfit' }, { health: 'unknown' }, null],
   ['a stalled leader and a peer that is reported unfit', { health: 'stalledDisk' }, { health: 'reportedUnfit' }, 'ability'],
   ['a full leader and a full peer that reaches more members', { health: 'fullDisk', reach: 2 }, { health: 'fullDisk' }, null],
   ['a full leader and a peer of 0.10.0 that may be stalled', { health: 'fullDisk' }, { health: 'unhealthy' }, null],

@@ -60,7 +60,8 @@ export function advantageOf(peer: Standing, leader: Standing): Criterion | null 
   // A member that is reported unfit takes over only to end an outage.
   if (peer.health === 'reportedUnfit' && by !== 'ability') return null
   // Unknown speed lies between slow and healthy, and may turn out to be either.
-  return margin >= (by === 'speed' ? 2 : 1) ? by : null
+  if (by === 'speed' && (peer.health !== 'healthy' || leader.health === 'unknown')) return null
+  return margin > 0 ? by : null
 }
 
 /** Returns the first of the peers in the order. With a `leader`, only a peer that is better than it. Null if there is none. */

@@ -178,7 +178,8 @@ export class LinkSurvey {
   async #retest(leaderId: MemberId): Promise<void> {
     const ids = this.#otherVoters(leaderId)
     const [small, large] = await Promise.all([this.#ping(ids, EMPTY), this.#ping(ids, LARGE)])
-    this.#hasFault = small.length > 0 && large.length === 0
+    const { configuration, id: own } = this.#member.core
+    this.#hasFault = large.length < small.length && !isQuorum(configuration, (id) => id === own || large.includes(id))
   }
 
   /** Returns the members that have responded. */

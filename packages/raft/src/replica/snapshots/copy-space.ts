@@ -47,9 +47,9 @@ export class CopySpace {
     this.#parts = parts
   }
 
-  /** The free bytes that a copy needs, as the last failed attempt has shown. 0 if it succeeded. */
+  /** The free bytes that a copy needs, as the last attempt has shown. */
   get neededBytes(): number {
-    return this.#failure === null ? 0 : this.#neededBytes(this.#failure)
+    return this.#failure === null ? this.#written.copyBytes : this.#neededBytes(this.#failure)
   }
 
   /** The free bytes to report to a leader. They count as 0 while a copy is known not to fit. Infinity if unknown. */
