@@ -41,6 +41,6 @@ export class ClientSession {
   answered(sequence: number): void {
     if (sequence === this.#firstUnanswered) this.#firstUnanswered += 1
     else this.#answered.add(sequence)
-    while (this.#answered.delete(this.#firstUnanswered)) this.#firstUnanswered += 1
+    while (this.#answered.size > 0 && this.#answered.delete(this.#firstUnanswered)) this.#firstUnanswered += 1
   }
 }
