@@ -40,9 +40,12 @@ async function setUp(kind: 'client' | 'member' = 'client', version = MAX_CLUSTER
 }
 
 describe.each(['client', 'member'] as const)('the messages of a %s', (kind) => {
-  it('share log entries, whatever their channels', async () => {
-    const { written, entriesOf, publish } = await setUp(kind)
-    expect(await entriesOf(() => Promise.all(upTo(321).map((at) => publish(at))))).toBe(6)
+  it.each([
+    { version: 8, entries: 6 },
+    { version: 7, entries: 11 },
+  ])('share log entries at cluster version $version, whatever their channels', async ({ version, entries }) => {
+    const { written, entriesOf, publish } = await setUp(kind, version)
+    expect(await entriesOf(() => Promise.all(upTo(321).map((at) => publish(at))))).toBe(entries)
     expect(await written()).toEqual(upTo(321).map(String))
   })
 
@@ -99,18 +102,23 @@ describe('writes in a batch', () => {
   })
 
   it('are each counted in the metrics', async () => {
-    const counted = { proposals: 0, latencies: 0 }
+    const counted = { proposals: 0, latencies: 0, ok: 0, refused: 0 }
     const cluster = new ServiceCluster()
     const proposals = { increment: (_labels: object, by = 1) => void (counted.proposals += by) }
     const commitLatency = { observe: (_seconds: number, times = 1) => void (counted.latencies += times) }
-    cluster.serviceOptions = () => ({ metrics: { ...NO_METRICS, proposals, commitLatency } })
+    const requests = {
+      increment({ type, outcome }: { type: string; outcome: string }, by = 1) {
+        if (type === 'write') counted[outcome === 'ok' ? 'ok' : 'refused'] += by
+      },
+    }
+    cluster.serviceOptions = () => ({ metrics: { ...NO_METRICS, proposals, commitLatency, requests } })
     const member = await cluster.open(1, [1], MAX_CLUSTER_VERSION)
     await cluster.run(member.service.whenReady())
     const store = cluster.clientOf(member)
     await cluster.run(store.put('k', ''))
-    Object.assign(counted, { proposals: 0, latencies: 0 })
-    await cluster.run(Promise.all(upTo(10).map(() => store.put('k', ''))))
-    expect(counted).toEqual({ proposals: 10, latencies: 10 })
+    Object.assign(counted, { proposals: 0, latencies: 0, ok: 0 })
+    await cluster.run(Promise.all([...upTo(9).map(() => store.put('k', 'text')), outcomeOf(store.increment('k'))]))
+    expect(counted).toEqual({ proposals: 10, latencies: 10, ok: 9, refused: 1 })
   })
 
   it('keep a delete from failing for the puts that a full disk refuses', async () => {

@@ -1,11 +1,12 @@
-import { describe, expect, it } from 'vitest'
+import { ManualClock } from '@balsa/raft'
 import { invariant } from '@balsa/raft/internal'
+import { describe, expect, it } from 'vitest'
 import { keyFromString as bytes } from '../backend/byte-string.js'
 import type { AuthChange } from '../model/auth-state.js'
 import { type BatchCommand, type Command, decodeCommand, encodeCommand, type WriteCommand } from '../model/command.js'
 import { LEASES_ENDED_PER_COMMAND, MAX_BATCH_WRITES } from '../model/limits.js'
 import type { CommandResult } from '../model/result.js'
-import { type DrivenMachine, epoch, machineAfter } from './driven-machine.test-support.js'
+import { type DrivenMachine, epoch, put as leased, machineAfter } from './driven-machine.test-support.js'
 
 const put = (key: string, value = 'v'): WriteCommand => ({ type: 'put', stamp: null, key: bytes(key), value: bytes(value) })
 const expiring = (key: string): WriteCommand => ({ type: 'put', stamp: null, key: bytes(key), value: bytes('v'), ttlMs: 1000 })
@@ -98,6 +99,22 @@ describe('a write in a batch', () => {
 })
 
 describe('a batch', () => {
+  it('runs in time slices if a lease with many keys expires during it', async () => {
+    const clock = new ManualClock()
+    const machine = started()
+    for (let lease = 1n; lease <= 2 * LEASES_ENDED_PER_COMMAND; lease++)
+      machine.run({ type: 'leaseGrant', stamp: null, lease, ttlMs: 1000 })
+    machine.run({ type: 'leaseGrant', stamp: null, lease: 100n, ttlMs: 2000 })
+    for (let at = 0; at < 20; at++) machine.run(leased(`k${at}`, '', 100n))
+    machine.nowMs = 5000
+    const sliced = await machine.copy({ clock, longCommands: { keys: 10, stepKeys: 2, isTurnOver: () => true } })
+    const command = batch(put('a'), put('b'), put('c'))
+    const applying = sliced.apply([sliced.entry(command)])
+    expect(applying).toBeInstanceOf(Promise)
+    expect(await clock.settled(Promise.resolve(applying))).toEqual([machine.run(command)])
+    expect({ keys: sliced.keys, stateHash: sliced.stateHash }).toEqual({ keys: 3, stateHash: machine.stateHash })
+  })
+
   it('needs cluster version 8', () => {
     expect(started(8).run(batch(put('a'))).type).toBe('series')
     expect(machineAfter(epoch(1, { clusterVersion: 7 })).run(batch(put('a')))).toEqual({ type: 'refused', code: 'FEATURE_UNAVAILABLE' })

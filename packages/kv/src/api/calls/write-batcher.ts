@@ -9,21 +9,21 @@
  * Only the attempt is shared. Each write keeps its sequence number, so its call has its own result, deadline and signal, and can be retried
  * alone.
  */
-import { encodeCommand, MAX_BATCH_WRITES, mayJoinBatch, refusalError } from '@balsa/machine/internal'
+import { encodeCommand, refusalError } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
+import { type BatchForm, batchFormOf } from './batch-forms.js'
 import type { CallEnvironment, Sender } from './call.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft } from './draft.js'
 
-/** The most keys and values in a batch, in bytes. It is far below the limit on a write. A larger write is sent alone. */
-const MAX_BATCH_BYTES = 64 * 1024
+/** The most keys and values in a batch, in bytes, so that it fits the 64 KiB that encoders keep allocated. A larger write is sent alone. */
+const MAX_BATCH_BYTES = 60 * 1024
 
 /** A write's place in a batch. It makes the write's first attempt. */
 export interface BatchPlace extends Sender {
-  /** Returns the same place in another attempt with the same bytes, which a member can merge with its pending proposal. */
-  again(): BatchPlace
+  /** Returns the same place in the batch's next attempt, or null if that has ended. A member merges it with its pending proposal. */
+  again(): BatchPlace | null
 }
 
 export class WriteBatcher {
@@ -40,9 +40,9 @@ export class WriteBatcher {
   /** Takes the session's next write, which is ordered and depends on no other. Returns null if the caller must send it now, alone. */
   add(draft: Draft, bytes: number, session: ClientSession, sequence: number): BatchPlace | null {
     const { backend, clock } = this.#environment
-    const mayJoin = bytes <= MAX_BATCH_BYTES && mayJoinBatch(draft) && hasRule(backend.clusterVersion ?? 1, 'writeBatches')
-    if (!mayJoin || this.#open?.accepts(bytes, session, sequence) !== true) this.flush()
-    if (!mayJoin) return null
+    const form = bytes <= MAX_BATCH_BYTES ? batchFormOf(draft, backend.clusterVersion ?? 1) : null
+    if (this.#open?.accepts(form, bytes, session, sequence) !== true) this.flush()
+    if (form === null) return null
     if (!this.#isGathering) {
       this.#isGathering = true
       clock.defer(this.#endIteration)
@@ -50,7 +50,7 @@ export class WriteBatcher {
     }
     const isAlone = sequence === session.firstUnanswered
     if (isAlone) return null
-    this.#open ??= new Batch(backend, session, sequence)
+    this.#open ??= new Batch(backend, form, session, sequence)
     return this.#open.add(draft, bytes)
   }
 
@@ -69,22 +69,24 @@ export class WriteBatcher {
 
 /** Writes with consecutive sequence numbers, until they are sent. */
 class Batch {
+  readonly #form: BatchForm
   readonly #session: ClientSession
   readonly #sequence: number
   readonly #writes: Draft[] = []
   readonly #attempt: SharedAttempt
   #bytes = 0
 
-  constructor(backend: StoreBackend, session: ClientSession, sequence: number) {
+  constructor(backend: StoreBackend, form: BatchForm, session: ClientSession, sequence: number) {
+    this.#form = form
     this.#session = session
     this.#sequence = sequence
     this.#attempt = new SharedAttempt(backend, null)
   }
 
-  accepts(bytes: number, session: ClientSession, sequence: number): boolean {
+  accepts(form: BatchForm | null, bytes: number, session: ClientSession, sequence: number): boolean {
     const { length } = this.#writes
     const follows = session === this.#session && sequence === this.#sequence + length && this.#attempt.pending === length
-    return follows && length < MAX_BATCH_WRITES && this.#bytes + bytes <= MAX_BATCH_BYTES
+    return follows && form === this.#form && length < form.maxWrites && this.#bytes + bytes <= MAX_BATCH_BYTES
   }
 
   add(draft: Draft, bytes: number): BatchPlace {
@@ -98,7 +100,7 @@ class Batch {
     if (writes.length === 0) return
     const { id, firstUnanswered } = this.#session
     const stamp = { session: id, sequence: this.#sequence, firstUnanswered, isOrdered: true }
-    this.#attempt.send({ type: 'write', command: encodeCommand({ type: 'batch', stamp, writes }) })
+    this.#attempt.send({ type: 'write', command: encodeCommand(this.#form.commandOf(stamp, writes)) })
   }
 }
 
@@ -117,8 +119,9 @@ class Part implements BatchPlace, Attempt {
     return this
   }
 
-  again(): BatchPlace {
-    return new Part(this.#shared.next(), this.#at)
+  again(): BatchPlace | null {
+    const next = this.#shared.next()
+    return next === null ? null : new Part(next, this.#at)
   }
 
   cancel(): boolean {
@@ -154,8 +157,10 @@ class SharedAttempt implements AttemptHandlers {
     if (this.#request !== null && this.#sent === null) this.send(this.#request)
   }
 
-  next(): SharedAttempt {
-    if (this.#next === null || this.#next.pending === 0) this.#next = new SharedAttempt(this.#backend, this.#request)
+  /** Returns the attempt that repeats this one's bytes, or null if that has ended too. */
+  next(): SharedAttempt | null {
+    if (this.#next?.pending === 0) return null
+    this.#next ??= new SharedAttempt(this.#backend, this.#request)
     return this.#next
   }
 

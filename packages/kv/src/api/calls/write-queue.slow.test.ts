@@ -48,7 +48,10 @@ async function setup(clusterVersion: number, seed = 1, strictOrder = false) {
   return { clock, store, script, value, apply }
 }
 
-const valueOf = (command: Command): string => ('value' in command ? keyToString(command.value) : '')
+function valueOf(command: Command): string {
+  if (command.type === 'batch') return command.writes.map(valueOf).join('+')
+  return 'value' in command ? keyToString(command.value) : ''
+}
 
 /** Returns a route function that uses up the scripted outcomes for each value in order, and then applies proposals after 1 ms. */
 const routes = (script: Record<string, Route[]>) => (value: string) => script[value]?.shift() ?? 1
@@ -170,5 +173,58 @@ describe.each([
     for (const [at, code] of codes.entries())
       if (code !== 'OUTCOME_UNKNOWN') expect([at, stored.flat().includes(at)]).toEqual([at, code === 'ok'])
     if (faults === 0) expect(codes.filter((code) => code === 'ok').length).toBeGreaterThan(80)
+  })
+})
+
+describe('a batch', () => {
+  const putAll = (store: EmbeddedStore, values: string) => Promise.all([...values].map((value) => store.put('k', value)))
+
+  async function idleStore(seed = 1) {
+    const started = await setup(8, seed)
+    await started.clock.advanceAsync(1)
+    return started
+  }
+
+  it('is repeated unchanged after a timeout at the member, which can then merge the retry with its proposal', async () => {
+    const { clock, store, script } = await idleStore()
+    script.route = routes({ 'b+c+d': ['unknown'] })
+    const results = await clock.settled(putAll(store, 'abcd'))
+    expect(script.sent).toEqual(['a', 'b+c+d', 'b+c+d'])
+    expect(results.map(({ version }) => version)).toEqual([2, 3, 4, 5])
+  })
+
+  it('is taken apart after a refusal, so that a write which gives up is known to have had no effect', async () => {
+    const { clock, store, script, value } = await idleStore()
+    script.route = routes({ 'b+c+d': ['refused'] })
+    const calls = [putAll(store, 'abc'), store.put('k', 'd', { deadlineMs: 3 })]
+    expect(await clock.settled(codesOf(calls))).toEqual(['ok', 'DEADLINE'])
+    expect(script.sent).toEqual(['a', 'b+c+d', 'b', 'c'])
+    expect(value()).toBe('c')
+  })
+
+  const seeds = process.env['BALSA_SEED'] === undefined ? [1, 2, 3, 4, 5, 6, 7, 8] : [Number(process.env['BALSA_SEED'])]
+  it.each(seeds)('applies its writes once and in order under random failures and aborts (BALSA_SEED=%i)', async (seed) => {
+    const { clock, store, script, value } = await idleStore(seed)
+    const random = new SeededRandom(seed)
+    script.route = () => (random.bool(0.7) ? 1 : random.pick<Route>([random.int(300), 'refused', 'unknown', 'lost']))
+    const counts: number[] = []
+    const calls = []
+    for (let at = 0; at < 100; at++) {
+      const aborting = new AbortController()
+      const options = { deadlineMs: 20 + random.int(1000), signal: aborting.signal }
+      const counting = store.increment('all', 1, options).then((count) => (counts[at] = count))
+      calls.push(codesOf([counting, store.increment(`own/${at}`, 1, options)]))
+      if (random.bool(0.1)) aborting.abort()
+      if (random.bool(0.2)) await clock.advanceAsync(random.int(200))
+    }
+    const outcomes = await clock.settled(Promise.all(calls))
+    await clock.advanceAsync(1000)
+    for (const [at, [, code]] of outcomes.entries()) {
+      const allowed = code === 'ok' ? ['1'] : code === 'OUTCOME_UNKNOWN' ? ['', '1'] : ['']
+      expect(allowed, `write ${at} ended with ${code}`).toContain(value(`own/${at}`))
+    }
+    const acknowledged = Object.values(counts)
+    expect(acknowledged).toEqual([...new Set(acknowledged)].sort((a, b) => a - b))
+    expect(acknowledged.length).toBeGreaterThan(0)
   })
 })
