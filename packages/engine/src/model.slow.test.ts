@@ -10,6 +10,7 @@ import {
 } from '@balsa/machine/internal'
 import { asIndex, asTerm, MemoryFileSystem, type SeededRandom } from '@balsa/raft'
 import { expect, test } from 'vitest'
+import { countValueReads, markedValue } from './counted-reads.test-support.js'
 import {
   ALL,
   diskBytes,
@@ -101,11 +102,13 @@ function randomCommand(random: SeededRandom, revision: number): Command {
     { type: 'append', stamp, key, value },
     { type: 'delete', stamp, key },
     txn({ type: 'put', key, value, lease, previous }),
+    { type: 'put', stamp, key, value, ttlMs: 100_000 },
+    txn({ type: 'put', key, value: null, lease: 0n, previous, ttlMs: random.pick([100_000, 200_000]) }),
   ]
   return random.pick<object>(random.bool(0.1) ? rare : usual) as Command
 }
 
-const EPOCH: Command = { type: 'epoch', clusterVersion: 3, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }
+const epoch = (clusterVersion: number): Command => ({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: 2 ** 30, restarted: false })
 const apply = (machine: KvStateMachine, command: Command) =>
   machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: 0, command: encodeCommand(command) }])
 
@@ -118,10 +121,12 @@ test('commands give the same results and tables on the engine as on the in-memor
       const engine = await open(fileSystem)
       const actual = new KvStateMachine({ backend: engine })
       for (let count = 0; count < 200; count++) {
-        const command = count === 0 ? EPOCH : randomCommand(random, expected.revision)
+        const command = count === 0 ? epoch(start === 0 ? 3 : 8) : randomCommand(random, expected.revision)
         expect(apply(actual, command)).toEqual(apply(expected, command))
+        if (random.bool(0.02)) await engine.defragment()
         await ticks(random.int(60))
       }
+      await engine.verify()
       expect(dump(engine)).toBe(dump(model))
       await engine.close()
     }
@@ -139,4 +144,27 @@ test('overwriting a key neither reads nor copies its old value', async () => {
   }
   expect(reads).toBe(0)
   expect(await diskBytes(fileSystem)).toBeLessThan(1.1 * 2_000_000)
+})
+
+test('touching a key neither reads nor copies its value', async () => {
+  const fileSystem = new MemoryFileSystem()
+  const value = markedValue('session', 200_000)
+  const key = Uint8Array.of(1)
+  const first = await open(fileSystem, { limits: {} })
+  const writer = new KvStateMachine({ backend: first })
+  for (const command of [epoch(8), { type: 'put', stamp: null, key, value, ttlMs: 1000 } as const]) apply(writer, command)
+  await first.close()
+  const disk = countValueReads(fileSystem)
+  const engine = await open(fileSystem, { limits: {} })
+  const machine = new KvStateMachine({ backend: engine })
+  const readBefore = disk.bytes
+  const compares = [{ key, rangeEnd: new Uint8Array(0), result: 'greater', target: 'version', operand: 0 }] as const
+  for (let count = 0; count < 200; count++) {
+    const success = [{ type: 'put', key, value: null, lease: 0n, previous: false, ttlMs: 1000 + count } as const]
+    apply(machine, { type: 'txn', stamp: null, txn: { compares: count % 2 === 0 ? [] : compares, success, failure: [] } })
+  }
+  await engine.flush()
+  expect(disk.bytes - readBefore).toBe(0)
+  expect(await diskBytes(fileSystem)).toBeLessThan(1.5 * value.length)
+  expect(machine.query({ type: 'get', key }).record).toMatchObject({ version: 201, value })
 })

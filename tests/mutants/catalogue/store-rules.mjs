@@ -76,8 +76,8 @@ export const storeRules = [
     patches: [
       [
         'machine/mvcc/lease-writes',
-        'this.#set(this.#freeKeyLease(), ttlMs, timeMs + ttlMs)',
-        'this.#set(this.#freeKeyLease(), ttlMs, timeMs + 1.5 * ttlMs)',
+        'this.#set(this.#freeKeyLease(), ttlMs, timeMs + ttlMs,',
+        'this.#set(this.#freeKeyLease(), ttlMs, timeMs + 1.5 * ttlMs,',
       ],
     ],
     swarm: ['store', 'default'],

@@ -24,6 +24,16 @@ export class ForkedTables extends Tables {
     this.#spill()
   }
 
+  override putSplit(key: ByteString, value: Uint8Array, headBytes: number): void {
+    super.putSplit(key, value, headBytes)
+    this.#spill()
+  }
+
+  override replaceHead(key: ByteString, oldBytes: number, head: Uint8Array): void {
+    super.replaceHead(key, oldBytes, head)
+    this.#spill()
+  }
+
   override delete(table: Table, key: ByteString): void {
     super.delete(table, key)
     this.#spill()

@@ -24,6 +24,12 @@ export const put = (key: string, value = '', lease = 0n): Command => ({
   },
 })
 
+export const touch = (key: string, ttlMs: number): Command => ({
+  type: 'txn',
+  stamp: null,
+  txn: { compares: [], success: [{ type: 'put', key: keyFromString(key), value: null, lease: 0n, previous: false, ttlMs }], failure: [] },
+})
+
 /** A state machine whose log, term and cluster time the test controls. */
 export class DrivenMachine extends KvStateMachine {
   term = 1

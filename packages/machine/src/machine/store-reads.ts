@@ -88,7 +88,9 @@ export class StoreReads {
   #hasExpired(lease: bigint, timeMs: number, time: ReadTime | undefined): boolean {
     const expiry = isKeyLease(lease) ? Expiry.at(this.#store.backend, this.#store.counters.cluster, timeMs) : null
     if (expiry === null) return false
-    if (time === undefined || !expiry.endsBy(lease, time.startMs)) return expiry.hides(lease)
+    const endMs = expiry.endOf(lease)
+    if (timeMs > endMs) return true
+    if (time === undefined || time.startMs <= endMs) return false
     time.onUndecided()
     return true
   }

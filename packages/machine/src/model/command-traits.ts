@@ -1,7 +1,7 @@
 /** What the store must know about each type of command. A new command does not compile until it has its row. */
 import { hasRule, LATEST_VERSION } from '@balsa/raft/internal'
 import type { Command, WriteCommand } from './command-types.js'
-import type { Txn, TxnOperation } from './txn.js'
+import type { PutOperation, Txn, TxnOperation } from './txn.js'
 import { isWorkerLease, isWorkerPut } from './worker-writes.js'
 
 interface CommandTraits<Type> {
@@ -73,10 +73,11 @@ export function addsData(command: Command): boolean {
 /** Whether a batch can hold the command. Such a write changes one key, and has a small result. */
 export function mayJoinBatch(command: Command): command is WriteCommand {
   const { type } = command
-  return type === 'put' || type === 'increment' || type === 'delete' || (type === 'txn' && isTouch(command.txn))
+  return type === 'put' || type === 'increment' || type === 'delete' || (type === 'txn' && touchIn(command.txn) !== null)
 }
 
-function isTouch({ compares, success, failure }: Txn): boolean {
-  const [only] = success
-  return compares.length + success.length + failure.length === 1 && only?.type === 'put' && only.value === null && !only.previous
+/** Returns the transaction's only operation if that is a put that keeps the value, and otherwise null. */
+export function touchIn({ compares, success, failure }: Txn): PutOperation | null {
+  const only = compares.length === 0 && success.length === 1 && failure.length === 0 ? success[0] : undefined
+  return only?.type === 'put' && only.value === null && !only.previous ? only : null
 }

@@ -16,14 +16,26 @@ const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(
 /** Formats 8 digits by table lookup; `toString(16)` takes ten times as long. */
 const hexOf = (word: number): string => `${HEX[word >>> 24]}${HEX[(word >>> 16) & 0xff]}${HEX[(word >>> 8) & 0xff]}${HEX[word & 0xff]}`
 
-/** Caches the last DataView. Consecutive commands share a buffer, and creating a view costs as much as hashing a hundred bytes. */
-let lastMemory: ArrayBufferLike = new ArrayBuffer(0)
-let lastView: DataView = new DataView(lastMemory)
+interface CachedView {
+  readonly memory: ArrayBufferLike
+  readonly view: DataView
+}
+
+const cachedView = (memory: ArrayBufferLike): CachedView => ({ memory, view: new DataView(memory) })
+
+/**
+ * The last two DataViews: consecutive commands share a buffer, and so do the results that are hashed between them. Creating a view costs
+ * as much as hashing a hundred bytes.
+ */
+let last = cachedView(new ArrayBuffer(0))
+let beforeLast = last
 
 function viewOf(memory: ArrayBufferLike): DataView {
-  if (memory !== lastMemory) lastView = new DataView(memory)
-  lastMemory = memory
-  return lastView
+  if (memory === last.memory) return last.view
+  const found = memory === beforeLast.memory ? beforeLast : cachedView(memory)
+  beforeLast = last
+  last = found
+  return found.view
 }
 
 export class StateHash {

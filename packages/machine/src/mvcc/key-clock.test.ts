@@ -4,7 +4,7 @@ import { allOf } from '../backend/all-of.js'
 import { keyFromString as bytes } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { NaiveStore } from '../conformance/naive-store.js'
-import { DrivenMachine, epoch, machineAfter, put } from '../machine/driven-machine.test-support.js'
+import { DrivenMachine, epoch, machineAfter, put, touch } from '../machine/driven-machine.test-support.js'
 import { rebaseSnapshot } from '../machine/rebase.js'
 import { REVISION_OF_AGE } from '../machine/retention.js'
 import type { Command } from '../model/command.js'
@@ -33,6 +33,7 @@ function remainingMs(machine: DrivenMachine, key: string): number | undefined {
 
 const step = fc.oneof(
   fc.record({ put: fc.nat(39), ttlMs: fc.constantFrom(1, 500, 3000, 20_000) }),
+  fc.record({ touch: fc.nat(39), ttlMs: fc.constantFrom(1, 500, 3000, 20_000) }),
   fc.record({ fill: fc.constantFrom(500, 3000, 20_000) }),
   fc.record({ passMs: fc.constantFrom(0, 1, 499, 1000) }),
   fc.record({ aheadMs: fc.constantFrom(0, 0, 1, 500, -500, 2500, -2500, 10_000, -10_000, WALL, -WALL), isNewTerm: fc.boolean() }),
@@ -51,14 +52,19 @@ it('ends each key at the earlier of its two deadlines, for good, and at the revi
         expect(result).toEqual(model.apply(machine.appliedIndex, machine.nowMs, command))
         for (const [key, { runningMs, wallMs }] of keys) if (machine.nowMs > runningMs || machine.nowMs + aheadMs > wallMs) keys.delete(key)
       }
+      const deadlineIn = (ttlMs: number) => ({ runningMs: machine.nowMs + ttlMs, wallMs: machine.nowMs + aheadMs + ttlMs })
       const write = (key: number, ttlMs: number): void => {
-        keys.set(`k${key}`, { runningMs: machine.nowMs + ttlMs, wallMs: machine.nowMs + aheadMs + ttlMs })
+        keys.set(`k${key}`, deadlineIn(ttlMs))
         run(expiring(`k${key}`, ttlMs))
       }
       for (const command of [epoch(1, V8), reading(0)]) run(command)
       for (const one of steps) {
         if ('put' in one) write(one.put, one.ttlMs)
-        else if ('fill' in one) for (let key = 10; key < 40; key++) write(key, one.fill)
+        else if ('touch' in one) {
+          const key = `k${one.touch}`
+          if (keys.has(key)) keys.set(key, deadlineIn(one.ttlMs))
+          run(touch(key, one.ttlMs))
+        } else if ('fill' in one) for (let key = 10; key < 40; key++) write(key, one.fill)
         else if ('passMs' in one) {
           machine.nowMs += one.passMs
           run(ADVANCE)

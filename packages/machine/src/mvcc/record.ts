@@ -7,11 +7,12 @@
  *
  * Successive appends would store the start of the value again in every version. So a version that an append superseded stores only its
  * length (a prefix): its bytes are the start of the last version in that chain of appends. `chain` identifies the chain by its first
- * revision.
+ * revision. From cluster version 8, a put that keeps the value counts as an append of nothing.
  */
 import { BalsaError } from '@balsa/raft'
 import { ByteReader, varintLength } from '@balsa/raft/internal'
 import type { TableEntry, WriteBatch } from '../backend/backend.js'
+import type { HeadBuffer } from '../backend/sharing-batch.js'
 import type { KeyRecord } from '../model/key-record.js'
 
 export interface RecordHead extends Omit<KeyRecord, 'value'> {
@@ -166,14 +167,17 @@ export function decodeRecord(bytes: Uint8Array): StoredRecord {
   return { createRevision, modRevision, version, lease, chain, place, value, valueBytes, isPrefix }
 }
 
-/** Whether the first bytes of a current record hold all of its metadata. */
-export function holdsHead(bytes: Uint8Array): boolean {
+/** The buffer for reading a record's metadata alone. It fits that of a key with a lease and a chain, at revisions up to 2^35. */
+export const sharedHead: HeadBuffer = { bytes: new Uint8Array(32), length: 0 }
+
+/** Whether the first `length` bytes of a current record hold all of its metadata. */
+export function holdsHead(bytes: Uint8Array, length: number = bytes.length): boolean {
   const flags = bytes[0] as number
   let at = afterVarint(bytes, afterVarint(bytes, afterVarint(bytes, 1)))
   if ((flags & Flag.lease) !== 0) at += LEASE_BYTES
   if ((flags & Flag.chain) !== 0) at = afterVarint(bytes, at)
   if ((flags & Flag.place) !== 0) at = afterVarint(bytes, at)
-  return at <= bytes.length
+  return at <= length
 }
 
 /** The offset after the varint at `start`. It exceeds the length of `bytes` if they end first. */

@@ -1,13 +1,13 @@
 import { hasRule, invariant } from '@balsa/raft/internal'
 import type { WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
-import { isSharing, SHARED_HEAD_BYTES } from '../backend/sharing-batch.js'
+import { isSharing } from '../backend/sharing-batch.js'
 import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { EventFlag } from './history-block.js'
 import type { KeyChanges } from './key-changes.js'
 import { VersionReader } from './reader.js'
-import { decodeHead, decodeRecord, encodePrefix, encodeRecord, type RecordHead, type StoredHead } from './record.js'
+import { decodeHead, decodeRecord, encodePrefix, encodeRecord, holdsHead, type RecordHead, sharedHead, type StoredHead } from './record.js'
 import { historyKey, leaseKey, pastKey, u32Key } from './table-keys.js'
 import { type ChangedKeys, EventJournal } from './event-journal.js'
 import { isKeyLease } from '../model/lease-ids.js'
@@ -15,8 +15,9 @@ import { isKeyLease } from '../model/lease-ids.js'
 const EMPTY = new Uint8Array(0)
 /** One in this many versions of a key gets an entry in the `past` table. That bounds the search for an old version. */
 const NAMED_VERSIONS = 16
-/** The buffer for `readHead`. If the metadata is longer than the copied bytes, decoding runs into zero padding, so the caller can tell. */
-const sharedHead = new Uint8Array(64)
+
+/** The append chain that a write continues. A version without one begins it. */
+const chainOf = ({ chain, modRevision }: StoredHead): number => (chain === 0 ? modRevision : chain)
 
 export interface Written {
   readonly record: RecordHead
@@ -96,14 +97,38 @@ export class VersionWriter {
     if (stored === undefined) return this.put(key, more, 0n)
     this.reader.recordRead(stored.length, key)
     const previous = decodeRecord(stored)
-    const chain = previous.chain === 0 ? previous.modRevision : previous.chain
-    const head = this.#head(previous, previous.lease, chain)
+    const head = this.#head(previous, previous.lease, chainOf(previous))
     const bytes = this.#encode(head, previous.value, more)
     const valueBytes = previous.valueBytes + more.length
     this.#write(key, bytes, valueBytes, previous.lease, previous)
     this.#journal?.record(head.modRevision, key, bytes, stored)
-    this.#event(key, head.modRevision, this.#flagsOf(head), encodePrefix({ ...previous, chain }, previous.valueBytes))
+    this.#extendChain(key, head, previous)
     return { record: head, valueBytes, previous, stored: undefined }
+  }
+
+  /** Writes a new version of a stored key, with the value that it has. */
+  keepValue(key: ByteString, lease: bigint, withStored: boolean): Written {
+    if (!this.#hasKeptValues) return this.put(key, this.reader.current(key)?.value ?? EMPTY, lease, withStored)
+    const batch = this.#batch
+    const old = this.#lookUp(key, withStored || !isSharing(batch))
+    invariant(old !== undefined, 'a key whose value is kept exists')
+    const { previous, stored, length } = old
+    const head = this.#head(previous, lease, chainOf(previous))
+    const oldHeadBytes = length - previous.valueBytes
+    const whole = (): Uint8Array => encodeRecord(head, stored.subarray(oldHeadBytes))
+    if (isSharing(batch)) batch.replaceHead(key, oldHeadBytes, encodeRecord(head, EMPTY))
+    else batch.put('current', key, whole())
+    // The backend may have read the value.
+    this.reader.recordRead(length, key)
+    this.#account(key, previous.valueBytes, lease, previous)
+    if (this.#journal instanceof EventJournal) this.#journal.record(head.modRevision, key, whole(), stored)
+    else this.#journal?.record(head.modRevision, key)
+    this.#extendChain(key, head, previous)
+    return { record: head, valueBytes: previous.valueBytes, previous, stored: withStored ? stored : undefined }
+  }
+
+  get #hasKeptValues(): boolean {
+    return hasRule(this.#counters.cluster.version, 'keptValues')
   }
 
   /** Returns the deleted version, or undefined if the key did not exist. Pass `expiry` unless the key is deleted because it has expired. */
@@ -134,21 +159,21 @@ export class VersionWriter {
     return old
   }
 
-  /** The key's lease, or 0n. Avoids reading the value. */
+  /** The lease of a key that is about to change, or 0n. Avoids reading the value. */
   leaseOf(key: ByteString): bigint {
-    return this.#lookUp(key, false)?.previous.lease ?? 0n
+    return this.#lookUp(key, false, false)?.previous.lease ?? 0n
   }
 
   /** Reads the version that is about to be superseded. The value is read only if the caller, a watcher or the backend needs it. */
-  #lookUp(key: ByteString, withStored: boolean): Removed | undefined {
+  #lookUp(key: ByteString, withStored: boolean, isJournaled = this.#journal instanceof EventJournal): Removed | undefined {
     const batch = this.#batch
     // The journal keeps the bytes, so they must not be a temporary view.
-    const isKept = withStored || this.#journal instanceof EventJournal
+    const isKept = withStored || isJournaled
     if (!isKept && isSharing(batch)) {
-      const length = batch.readHead(key, sharedHead)
+      const length = batch.seekHead(key, sharedHead)
       if (length === undefined) return undefined
-      const previous = decodeHead(sharedHead, length)
-      if (length - previous.valueBytes <= SHARED_HEAD_BYTES) return { previous, stored: sharedHead, length }
+      const { bytes } = sharedHead
+      if (holdsHead(bytes, sharedHead.length)) return { previous: decodeHead(bytes, length), stored: bytes, length }
     }
     const stored = isKept || batch.peek === undefined ? batch.get('current', key) : batch.peek('current', key)
     return stored === undefined ? undefined : { previous: decodeHead(stored), stored, length: stored.length }
@@ -172,7 +197,15 @@ export class VersionWriter {
   }
 
   #write(key: ByteString, bytes: Uint8Array, valueBytes: number, lease: bigint, previous: StoredHead | undefined): void {
-    this.#batch.put('current', key, bytes)
+    const batch = this.#batch
+    // An expiring key is likely to be touched.
+    if (isKeyLease(lease) && isSharing(batch) && this.#hasKeptValues) batch.putSplit(key, bytes, bytes.length - valueBytes)
+    else batch.put('current', key, bytes)
+    this.#account(key, valueBytes, lease, previous)
+  }
+
+  /** Updates the index of leased keys and the counters for a new version. */
+  #account(key: ByteString, valueBytes: number, lease: bigint, previous: StoredHead | undefined): void {
     const before = previous === undefined ? 0n : previous.lease
     if (before !== lease) {
       if (before !== 0n) this.#batch.delete('leaseKeys', leaseKey(before) + key)
@@ -186,6 +219,12 @@ export class VersionWriter {
   #supersede(key: ByteString, head: RecordHead, old: Removed | undefined): void {
     const flags = this.#flagsOf(head) | (old === undefined ? 0 : this.#endRun(key, head.modRevision, old.previous))
     this.#event(key, head.modRevision, flags, old?.stored, old?.length)
+  }
+
+  /** Moves the previous version to the history without its value, which is the start of the new one. */
+  #extendChain(key: ByteString, head: RecordHead, previous: StoredHead): void {
+    const prefix = encodePrefix(previous.chain === 0 ? { ...previous, chain: head.chain } : previous, previous.valueBytes)
+    this.#event(key, head.modRevision, this.#flagsOf(head), prefix)
   }
 
   #flagsOf({ version }: RecordHead): number {
