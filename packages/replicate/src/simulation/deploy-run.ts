@@ -151,7 +151,9 @@ class DeployRun {
       }
       const mayBeRefused = this.#refuses && this.#lacksMigration(member)
       const failed = (error: unknown): void => {
-        if (mayBeRefused && error instanceof BalsaError && error.code === 'FEATURE_UNAVAILABLE') this.#hit('replicate refused old code')
+        // If an earlier attempt was lost in a partition, the refusal is the cause of an unknown outcome.
+        const refusal = error instanceof BalsaError && error.code === 'OUTCOME_UNKNOWN' ? error.cause : error
+        if (mayBeRefused && refusal instanceof BalsaError && refusal.code === 'FEATURE_UNAVAILABLE') this.#hit('replicate refused old code')
         else this.#report(new Violation('serves-after-healing', `call ${id} failed: ${messageOf(error)}`))
       }
       calls.push(call.then(succeeded, failed))
