@@ -114,6 +114,14 @@ describe('ReplicaStore over a scripted replica', () => {
     expect(proposed).toEqual(['refused', 'refused', 'refused', 'ok'])
   })
 
+  // Vitest fails the run if a rejection is unhandled.
+  it('leaves no rejection unhandled if a read is past its deadline before the wall time is logged', async () => {
+    refusals = [new BalsaError('DEADLINE', 'catching up'), new BalsaError('DEADLINE', 'the read')]
+    const starting = store({ wallTime: { hold: () => null, isCounted: false, hasJumped: false, unloggedMs: 0 } })
+    const read = starting.readWithAge({ type: 'get', key }, { consistency: 'linearizable', untilMs: clock.now() })
+    await expect(read).rejects.toMatchObject({ code: 'DEADLINE' })
+  })
+
   it('makes a single local attempt when told not to forward', async () => {
     outcomes = [new BalsaError('NOT_LEADER', 'x')]
     await expect(store().execute(put, { untilMs: 2000, forward: false })).rejects.toMatchObject({ code: 'NOT_LEADER' })
