@@ -36,7 +36,7 @@ import { visitorsOf } from './load/web-visitors.mjs'
 /** @import { ChildProcess } from 'node:child_process' */
 /** @import { Pace } from './load/offered-load.mjs' */
 /** @import { WebApp } from './load/web-app.mjs' */
-/** @typedef {{ name: string, apps: ChildProcess[], calls: Awaited<ReturnType<typeof visitorsOf>> }} Side */
+/** @typedef {{ name: string, apps: ChildProcess[], pids: number[], calls: Awaited<ReturnType<typeof visitorsOf>> }} Side */
 /** @typedef {{ name: string, work: string, pace: Pace }} Load */
 /** @typedef {Awaited<ReturnType<typeof turn>>} Turn */
 
@@ -96,6 +96,8 @@ execFileSync('npm', ['install', '--prefix', libraries, ...quietly, ...FRAMEWORKS
 const directory = await mkdtemp(join(root, '.bench-'))
 /** @type {(() => Promise<unknown>)[]} */
 const closers = []
+/** The processes of each side's Valkey. @type {Map<string, number[]>} */
+const serverPids = new Map()
 /** Aborted when an application ends, or by a signal. */
 const interruption = new AbortController()
 const interrupted = once(interruption.signal, 'abort').then(() => interruption.signal.throwIfAborted())
@@ -107,6 +109,7 @@ async function deploy(name) {
     const isDurable = name === 'durable'
     const valkey = await startValkey(directory, name !== 'default', isDurable ? 2 : 0)
     closers.push(() => valkey.close())
+    serverPids.set(name, valkey.pids)
     return IDS.slice(name === 'durable-alone' ? -1 : 0).map(() => ({ kind: 'valkey', endpoint: valkey.endpoint, isDurable }))
   }
   const dataDir = join(directory, name)
@@ -142,17 +145,18 @@ async function start(name) {
     closers.unshift(() => (app.kill('SIGKILL'), exited))
   }
   await Promise.all(apps.map(reportOf))
-  return { name, apps, calls: await visitorsOf(ports, users) }
+  const pids = [...apps.map(({ pid = 0 }) => pid), ...(serverPids.get(name) ?? [])]
+  return { name, apps, pids, calls: await visitorsOf(ports, users) }
 }
 
-/** The CPU time of a side's applications so far, and the length of its log, which is NaN for Valkey. @param {Side} side */
-async function usageOf({ apps }) {
+/** The CPU time of a side's applications and servers so far, and the length of its log, which is NaN for Valkey. @param {Side} side */
+async function usageOf({ apps, pids }) {
   for (const app of apps) app.send('report')
   const reports = await Promise.all(apps.map(reportOf))
   return {
     entries: Math.max(...reports.map(({ lastIndex }) => lastIndex ?? Number.NaN)),
     memoryMb: reports.reduce((sum, { rss }) => sum + rss, 0) / 1e6,
-    cpuMs: apps.reduce((sum, { pid = 0 }) => sum + cpuMsOf(pid), 0),
+    cpuMs: pids.reduce((sum, pid) => sum + cpuMsOf(pid), 0),
   }
 }
 
@@ -202,12 +206,12 @@ async function warmUp(sides) {
 const format = (value) => (Number.isNaN(value) ? '-' : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2))
 
 /**
- * Prints the medians of each side, and the ratios of the turns: of rates at full speed, and else of latencies.
+ * Prints the medians of each side, and the ratios of the turns: of CPU time, and of rates at full speed or else of latencies.
  * @param {Load} load @param {Map<string, Turn[]>} turns
  */
-function print({ name, pace }, turns) {
+function print({ name, work, pace }, turns) {
   const figures = /** @type {const} */ (['rate', 'p50', 'p99', 'cpuUs', 'entries', 'memoryMb'])
-  console.log(`\n| ${name} | calls/s | p50 ms | p99 ms | CPU of the applications, µs per call | log entries per call | their memory, MB |`)
+  console.log(`\n| ${name} | calls/s | p50 ms | p99 ms | CPU of all processes, µs per call | log entries per call | applications, MB |`)
   console.log(`|${'---|'.repeat(figures.length + 1)}`)
   for (const [side, own] of turns)
     console.log(`| ${[side, ...figures.map((figure) => format(median(own.map((each) => each[figure]))))].join(' | ')} |`)
@@ -215,8 +219,8 @@ function print({ name, pace }, turns) {
   for (const [at, [side, own]] of [...turns].entries()) {
     if (ON_VALKEY.includes(side)) continue
     for (const [other, theirs] of [...turns].slice(at + 1)) {
-      const ratios = own.map((each, round) => each[figure] / (theirs[round]?.[figure] ?? Number.NaN))
-      console.log(`${label}, ${side} / ${other}: ${withRange(ratios)}`)
+      const ratioOf = (/** @type {keyof Turn} */ of) => withRange(own.map((each, round) => each[of] / (theirs[round]?.[of] ?? Number.NaN)))
+      console.log(`${side} / ${other}: ${label} ${ratioOf(figure)}${work === 'besieged' ? '' : `, CPU time ${ratioOf('cpuUs')}`}`)
     }
   }
 }

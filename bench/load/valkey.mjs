@@ -26,6 +26,7 @@ export async function startValkey(directory, isDurable, replicas = 2) {
   const exited = Promise.all(children.map((child) => once(child, 'close')))
   return {
     endpoint: `${HOST}:${primary}`,
+    pids: children.map(({ pid = 0 }) => pid),
     close() {
       for (const child of children) child.kill('SIGKILL')
       return exited
