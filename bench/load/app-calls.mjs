@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { untilDurable } from './valkey.mjs'
 
 /**
  * @typedef {{ client: 'balsa' | 'raft' | 'etcd' | 'valkey', from: string, number: number, options: any, stores?: number }} App
@@ -122,7 +123,7 @@ function valkeySale(valkey) {
   return async (key) => {
     const connection = idle.pop() ?? valkey.duplicate({ enableAutoPipelining: false }).on('error', () => undefined)
     await (turn = turn.then(() => sell(connection, key)))
-    if (options.isDurable) await connection.call('WAITAOF', 1, 1, 0)
+    if (options.isDurable) await untilDurable((command) => connection.call(...command))
     idle.push(connection)
   }
 }
@@ -143,7 +144,7 @@ async function valkeyCalls() {
   const synced = () =>
     (barrier ??= new Promise((resolve) => setImmediate(resolve)).then(() => {
       barrier = null
-      return valkey.call('WAITAOF', 1, 1, 0)
+      return untilDurable((command) => valkey.call(...command))
     }))
   const write = (/** @type {Promise<unknown>} */ sent) => (options.isDurable ? Promise.all([sent, synced()]) : sent)
   valkey.defineCommand('release', { numberOfKeys: 1, lua: "return redis.call('get',KEYS[1])==ARGV[1] and redis.call('del',KEYS[1]) or 0" })
