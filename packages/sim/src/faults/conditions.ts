@@ -100,7 +100,9 @@ export function drawConditions({ world, plan }: Arena, random: SeededRandom): Co
   if (world.options.mibBytes !== undefined) names.push('shortOfSpace')
   // Either of the two conditions may delay both the leader's side of a round trip and the follower's.
   const longestMs = Math.max(syncMs(plan), blockedMs(plan), 2 * distanceMs(plan))
-  if (hasSpareCapacity(plan, 2 * longestMs)) names.push('slowDisk', 'busyLoop', 'distant')
+  // Job workers keep writing. A slow disk could not create the simulator's tiny log segments fast enough, at five fsyncs each.
+  const slowDisk = plan.profile === 'jobs' ? [] : (['slowDisk'] as const)
+  if (hasSpareCapacity(plan, 2 * longestMs)) names.push(...slowDisk, 'busyLoop', 'distant')
   const first = random.pick(names)
   // Two cuts could split the majority, and two blocks of one event loop would undo each other.
   return [first, random.pick(names.filter((name) => name !== first || (name !== 'cutLink' && name !== 'busyLoop')))]

@@ -8,6 +8,7 @@
 import { Client } from '@balsa/client'
 import type { ClientOptions } from '@balsa/client/internal'
 import { BalsaError, type Configuration } from '@balsa/raft'
+import { messageOf } from '@balsa/raft/internal'
 import { bytesOf } from '../clients/direct-client.js'
 import { CONDITIONS, type ConditionName, noticedWithinMs, repeat, slownessOf } from '../faults/conditions.js'
 import { CRASH_LOOP_MS, LASTING_FAULTS, type LastingFaultName } from '../faults/lasting-faults.js'
@@ -162,7 +163,7 @@ class MajorityPhase {
     const untilMs = this.#world.nowMs + this.#boundMs + maxChanges * pauseMs
     while (await holdsWithin(this.#world, steadyMs, () => hasChanged() || held.signal.aborted)) {
       if (isCaughtUp && !hasChanged() && this.#majority.some((member) => member === this.#leader))
-        violate(this.#world, 'majority-keeps-locks', this.#explain('keep a held lock'))
+        violate(this.#world, 'majority-keeps-locks', this.#explain(`keep a held lock (${messageOf(held.signal.reason)})`))
       if (this.#world.nowMs > untilMs) violate(this.#world, 'majority-settles', this.#explain(`keep one leader for ${steadyMs} ms`))
       if (!isPeriodic && this.#elections.terms - termsBefore > maxChanges)
         violate(this.#world, 'majority-settles', this.#explain(`settle within ${maxChanges} changes of leader`))
