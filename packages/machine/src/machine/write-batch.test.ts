@@ -12,6 +12,15 @@ const put = (key: string, value = 'v'): WriteCommand => ({ type: 'put', stamp: n
 const expiring = (key: string): WriteCommand => ({ type: 'put', stamp: null, key: bytes(key), value: bytes('v'), ttlMs: 1000 })
 const remove = (key: string): WriteCommand => ({ type: 'delete', stamp: null, key: bytes(key) })
 const hit = (key: string): WriteCommand => ({ type: 'increment', stamp: null, key: bytes(key), by: 1, ttlMs: 1000, isWindow: true })
+const putIfVersion = (key: string, version: number, compared = key): WriteCommand => ({
+  type: 'txn',
+  stamp: null,
+  txn: {
+    compares: [{ key: bytes(compared), rangeEnd: bytes(''), result: 'equal', target: 'version', operand: version }],
+    success: [{ type: 'put', key: bytes(key), value: bytes('v'), lease: 0n, previous: false, ttlMs: 1000 }],
+    failure: [],
+  },
+})
 const batch = (...writes: WriteCommand[]): BatchCommand => ({ type: 'batch', stamp: null, writes })
 
 const started = (clusterVersion = 8): DrivenMachine =>
@@ -42,6 +51,20 @@ describe('a write in a batch', () => {
     const result = started().run(batch(...writes))
     expect(outcomesOf(result)).toEqual(['written', 'incremented', 'INVALID', 'INVALID', 'written', 'deleted', 'incremented'])
     expect(resultsOf(result)).toEqual(writes.map((write) => alone.run(write)))
+  })
+
+  it('has a condition that sees the earlier writes', () => {
+    const alone = started()
+    const conditional = [putIfVersion('a', 1), put('a'), putIfVersion('a', 1), putIfVersion('a', 1), putIfVersion('a', 2)]
+    const results = resultsOf(started().run(batch(...conditional)))
+    expect(results).toMatchObject([
+      { succeeded: false },
+      { type: 'written' },
+      { succeeded: true },
+      { succeeded: false },
+      { succeeded: true },
+    ])
+    expect(results).toEqual(conditional.map((write) => alone.run(write)))
   })
 
   it('is applied once, whether it is retried alone or in its batch', () => {
@@ -124,10 +147,10 @@ describe('a batch', () => {
     expect(() => decodeCommand(encodeCommand(batch(...Array<WriteCommand>(count).fill(put('a')))))).toThrow('count')
   })
 
-  it('cannot hold a write that may take long', () => {
+  it('cannot hold a write that concerns several keys', () => {
     const deleteAll = { type: 'delete', key: bytes('\0'), rangeEnd: bytes('\0'), previous: false } as const
     const txn: WriteCommand = { type: 'txn', stamp: null, txn: { compares: [], success: [deleteAll], failure: [] } }
-    for (const write of [txn, { type: 'leaseRevoke', stamp: null, lease: 7n } as const])
+    for (const write of [txn, putIfVersion('a', 0, 'b'), { type: 'leaseRevoke', stamp: null, lease: 7n } as const])
       expect(() => decodeCommand(encodeCommand(batch(write)))).toThrow('a batch cannot hold')
   })
 })

@@ -1,7 +1,8 @@
 /** What the store must know about each type of command. A new command does not compile until it has its row. */
 import { hasRule, LATEST_VERSION } from '@balsa/raft/internal'
+import { bytesEqual } from '../backend/byte-string.js'
 import type { Command, WriteCommand } from './command-types.js'
-import type { PutOperation, Txn, TxnOperation } from './txn.js'
+import type { Compare, PutOperation, Txn, TxnOperation } from './txn.js'
 import { isWorkerLease, isWorkerPut } from './worker-writes.js'
 
 interface CommandTraits<Type> {
@@ -70,10 +71,21 @@ export function addsData(command: Command): boolean {
   return command.type === 'txn' ? mayAdd(command.txn) : commandAddsData(command, LATEST_VERSION)
 }
 
-/** Whether a batch can hold the command. Such a write changes one key, and has a small result. */
-export function mayJoinBatch(command: Command): command is WriteCommand {
-  const { type } = command
-  return type === 'put' || type === 'increment' || type === 'delete' || (type === 'txn' && touchIn(command.txn) !== null)
+/** Whether a batch can hold the command. Such a write concerns one key, and has a small result. */
+export const mayJoinBatch = (command: Command): command is WriteCommand => soleKeyOf(command) !== null
+
+/**
+ * Returns the key of a put, an increment or a delete, and null for most other commands. A transaction counts as a put if that is its only
+ * operation, names no lease, and has at most one condition, on the key's metadata. A touch and the save of a session have this form.
+ */
+export function soleKeyOf(command: Command): Uint8Array | null {
+  if (command.type === 'put' || command.type === 'increment' || command.type === 'delete') return command.key
+  if (command.type !== 'txn') return null
+  const { compares, success, failure } = command.txn
+  const put = compares.length <= 1 && success.length === 1 && failure.length === 0 ? success[0] : undefined
+  if (put?.type !== 'put' || put.previous || (put.lease ?? 0n) !== 0n) return null
+  const isOnKey = ({ key, rangeEnd, target }: Compare): boolean => target !== 'value' && rangeEnd.length === 0 && bytesEqual(key, put.key)
+  return compares.every(isOnKey) ? put.key : null
 }
 
 /** Returns the transaction's only operation if that is a put that keeps the value, and otherwise null. */

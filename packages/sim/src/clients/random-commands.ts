@@ -65,11 +65,13 @@ export class RandomCommands {
   #writeOfBatch(): WriteCommand {
     const [stamp, key, ttlMs] = [null, this.#key(), this.#random.pick(TTLS_MS)]
     const touch = { type: 'put', key, value: null, lease: 0n, previous: false, ttlMs } as const
+    const isStored = { key, rangeEnd: new Uint8Array(0), result: 'greater', target: 'version', operand: this.#random.int(3) } as const
     return this.#random.pick<WriteCommand>([
       { type: 'put', stamp, key, value: this.#value() },
       { type: 'put', stamp, key, value: this.#value(), ttlMs },
       { type: 'delete', stamp, key },
       { type: 'txn', stamp, txn: { compares: [], success: [touch], failure: [] } },
+      { type: 'txn', stamp, txn: { compares: [isStored], success: [{ ...touch, value: this.#value() }], failure: [] } },
     ])
   }
 
