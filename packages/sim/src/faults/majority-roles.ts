@@ -32,7 +32,9 @@ export function pickRoles(nemesis: Nemesis): Roles {
   // A stream of its own, so that the seed's faults do not depend on its conditions.
   const random = new SeededRandom(plan.seed * SEED_STRIDE)
   const { situation } = plan
-  const isDrawn = situation === undefined ? random.bool() : plan.seed > SITUATIONS.length
+  // The default cool-down makes the phase last much longer, and the `majority` profile covers it.
+  const share = plan.slowness.coolDownMs === undefined ? 0.15 : 0.5
+  const isDrawn = situation === undefined ? random.bool(share) : plan.seed > SITUATIONS.length
   const names = isDrawn && situation?.conditions === undefined ? drawConditions(nemesis, random) : []
   // A cut link takes the place of a member of the minority.
   if (situation === undefined && names.includes('cutLink') && minority.at(-1)?.lost === false) minority.pop()

@@ -1,6 +1,6 @@
 /**
  * The majority phase, between the faults and their healing, after TigerBeetle's liveness mode. It picks a minority without which the
- * cluster can work, heals the other members and their links, and freezes the minority's faults. It then adds lasting ones. In half of the
+ * cluster can work, heals the other members and their links, and freezes the minority's faults. It then adds lasting ones. In many
  * seeds, members of the majority get a pair of conditions too (faults/conditions.ts). The majority must serve, and leadership must settle.
  *
  * It leaves out what Raft cannot serve (`Survival`), and a minority that is only slow, because a slow leader may stay.
@@ -226,11 +226,13 @@ class MajorityPhase {
     const voters = this.#configuration?.voters ?? []
     const isLinked = (id: number): boolean => network.link(leaderId, id).cuts.size + network.link(id, leaderId).cuts.size === 0
     const healthy = this.#majority.filter(({ id }) => voters.includes(id))
-    // Beside a cut link, only a third voter with data can reach all of them. If it is reported unfit, it does not take over for that.
+    // A member that is reported unfit does not take over to connect others.
+    const isUnfit = (member: SimMember): boolean => this.#conditions.some((each) => each.name === 'unfit' && each.member === member)
+    const successors = healthy.filter((member) => !member.isWitness && isLinked(member.id) && !isUnfit(member))
+    // Beside a cut link, only a third voter can reach all of them.
     const ends = this.#conditions.flatMap(({ name, member, other }) => (name === 'cutLink' ? [member, other] : []))
-    const unfit = this.#conditions.filter(({ name }) => name === 'unfit').map(({ member }) => member)
-    const hasBridge = healthy.some((member) => !member.isWitness && !ends.includes(member) && !unfit.includes(member))
-    const mayMissOne = ends.length > 0 && (this.#minority.length > 0 || !hasBridge)
+    const hasBridge = successors.some((member) => !ends.includes(member))
+    const mayMissOne = ends.length > 0 ? this.#minority.length > 0 || !hasBridge : this.#has('unfit') && successors.length === 0
     const mayStay = voters.filter(isLinked).length > healthy.length || mayMissOne || this.#nemesis.plan.service?.upgrade === true
     return healthy.filter(({ id, isWitness }) => !isWitness && (isLinked(id) || !mayStay))
   }
