@@ -141,3 +141,12 @@ it('validates and counts each get, and finishes it before closing', async () => 
   const codes = (await cluster.run(outcomes)).map((outcome) => (outcome.status === 'rejected' ? outcome.reason.code : 'ok'))
   expect(codes).toEqual(['INVALID', 'ok', 'ok', 'OVERLOADED', 'ok', 'STOPPED'])
 })
+
+it('keeps gets in one query while a touch writes another key', async () => {
+  const { cluster, store, read, fill } = await start()
+  await fill([...KEYS, 'touched'])
+  const reading = read(KEYS)
+  const touching = store.touch('touched', 60_000)
+  const { texts, queries } = await reading
+  expect({ texts, queries, wasTouched: await cluster.run(touching) }).toEqual({ texts: KEYS, queries: 1, wasTouched: true })
+})
