@@ -98,8 +98,10 @@ function toOperation(operation: Operation): TxnOperation {
       }
     case 'append':
       return { type: 'append', key: toKey(operation.key), value: toBytes(operation.value, 'value') }
-    case 'delete':
-      return { type: 'delete', ...toKeyRange(operation.key), previous: operation.previous ?? false }
+    case 'delete': {
+      const { key, rangeEnd } = toKeyRange(operation.key)
+      return { type: 'delete', key, rangeEnd, previous: operation.previous ?? false }
+    }
     case 'transaction': {
       const { type: _, ...transaction } = operation
       return { type: 'txn', txn: toTxn(transaction) }
