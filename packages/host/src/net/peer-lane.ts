@@ -25,6 +25,8 @@ export class PeerLane {
   /** The link whose connection the peer has opened, while that is open. */
   #requested: PeerLink | null = null
   #reportTimer: Timer | null = null
+  /** Snapshots and large calls are rare, so their lane normally connects only when a message is queued. */
+  #isEager: boolean
 
   constructor(context: PeerContext, peer: MemberId, addresses: readonly string[], lane: Lane, handlers: LaneHandlers) {
     this.#context = context
@@ -32,6 +34,7 @@ export class PeerLane {
     this.#addresses = addresses
     this.#lane = lane
     this.#handlers = handlers
+    this.#isEager = lane !== 'snapshot'
     this.#dialing = this.#createLink()
   }
 
@@ -49,6 +52,12 @@ export class PeerLane {
     this.#dialing.wake()
   }
 
+  /** Connects now and after each failure. A failed dial drops the queued messages, so a lane whose dials fail must not wait for one. */
+  keepConnected(): void {
+    this.#isEager = true
+    this.#dialing.wake()
+  }
+
   /** Takes a connection that the peer has opened on request, or closes it if the lane has one. */
   adopt(socket: Socket): void {
     if (this.#requested === null) this.#dialing.adopt(socket)
@@ -61,8 +70,7 @@ export class PeerLane {
   }
 
   #createLink(): PeerLink {
-    // Snapshots are rare, so their lane connects only when the first chunk is queued.
-    const isEager = (): boolean => this.#lane !== 'snapshot' || this.#requested !== null
+    const isEager = (): boolean => this.#isEager || this.#requested !== null
     const link: PeerLink = new PeerLink(this.#context, this.#peer, this.#addresses, this.#lane, {
       ...this.#handlers,
       isEager,

@@ -53,6 +53,13 @@ describe('a member that cannot dial its peer', () => {
     expect(a.events.filter(({ type }) => type !== 'disconnected')).toEqual([])
   })
 
+  it('connects the snapshot lane before it has a message, which a failed dial would drop', async () => {
+    const { b } = await pair()
+    const lanes = () => new Set(b.events.flatMap((event) => (event.type === 'disconnected' ? [event.lane] : [])))
+    await until(() => lanes().has('snapshot'), 'a dial')
+    expect(lanes()).toEqual(new Set(LANES))
+  })
+
   it('exchanges heartbeats and responses in both roles', async () => {
     const { a, b } = await pair()
     await until(() => b.transport.peerVersion(one) !== null && a.transport.peerVersion(two) !== null, 'the links')
