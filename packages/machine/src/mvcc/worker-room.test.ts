@@ -25,7 +25,10 @@ const WAITING = 'mail/todo/now/1/7'
 
 /** Returns a function that runs a command in a full store with one waiting token. */
 function fullStore(clusterVersion = 8): (command: Command) => string {
-  const machine = machineAfter(epoch(1, { clusterVersion }), txn(put(WAITING)), grant(5n), { type: 'space', full: true })
+  const machine = machineAfter(epoch(1, { clusterVersion }), txn(put(WAITING)), grant(5n), txn(put('mail/worker/old', { lease: 5n })), {
+    type: 'space',
+    full: true,
+  })
   return (command) => {
     const result = machine.run(command)
     return result.type === 'refused' ? result.code : 'accepted'
@@ -51,6 +54,10 @@ describe('a full store', () => {
     expect(run(txn(put('mail/working/7')))).toBe('accepted')
     const failed = put('mail/todo/at/9/7', { value: new Uint8Array(MAX_TOKEN_BYTES) })
     expect(run(txn(remove('mail/working/7'), failed, put('mail/line/7')))).toBe('accepted')
+  })
+
+  it('lets a worker of 0.10.0 register again on its ordinary lease', () => {
+    expect(fullStore()(txn(put('mail/worker/old', { lease: 5n })))).toBe('accepted')
   })
 
   it.each<[string, Command]>([

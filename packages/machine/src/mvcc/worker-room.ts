@@ -8,6 +8,7 @@ import { valueLengthIn } from '../backend/sharing-batch.js'
 import { firstMarkedLease } from '../model/lease-ids.js'
 import type { TxnOperation } from '../model/txn.js'
 import { isWorkerLease, WORKER_LEASE_MARK, workerKeyOf } from '../model/worker-writes.js'
+import { decodeHead } from './record.js'
 import { leaseKey } from './table-keys.js'
 
 /** A process has a lease for each TTL that its workers use. */
@@ -41,8 +42,11 @@ export function hasRoomForWorkerPuts(tables: TableReader, operations: readonly T
     } else if (written?.kind === 'line') {
       lines.push(written.name)
     } else if (operation.lease !== null) {
+      const stored = tables.get('current', keyToString(operation.key))
+      // A worker of 0.10.0 has an ordinary lease, and can only repeat a registration that it has.
+      if (stored !== undefined && decodeHead(stored).lease === operation.lease) continue
       if (!isWorkerLease(operation.lease)) return false
-      if (!isStored(operation.key)) registrations += 1
+      registrations += 1
     }
   }
   if (!lines.every((name) => writtenTokens.has(name))) return false
