@@ -121,15 +121,27 @@ describe('writes in a batch', () => {
     expect(counted).toEqual({ proposals: 10, latencies: 10, ok: 9, refused: 1 })
   })
 
-  it('keep a delete from failing for the puts that a full disk refuses', async () => {
+  /** A store whose disk is full. Over the network, that refusal invites a retry. */
+  async function withFullDisk(retryAfterMs: number | null) {
     const { cluster, store } = await setUp('member')
     const { attempt } = LocalBackend.prototype
     const fullDisk = vi.spyOn(LocalBackend.prototype, 'attempt').mockImplementation(function (this: LocalBackend, request, handlers) {
       if (request.type !== 'write' || !addsData(decodeCommand(request.command))) return attempt.call(this, request, handlers)
-      cluster.clock.defer(() => handlers.onError(refusalError('NO_SPACE'), null))
+      cluster.clock.defer(() => handlers.onError(refusalError('NO_SPACE'), retryAfterMs))
       return { cancel: () => false, silent: () => 0 }
     })
     onTestFinished(() => fullDisk.mockRestore())
+    return { cluster, store }
+  }
+
+  it('each name a full disk as the cause when they reach their deadline', async () => {
+    const { cluster, store } = await withFullDisk(50)
+    const causes = upTo(4).map((at) => store.put(`k${at}`, '', { deadlineMs: 500 }).then(String, String))
+    expect(await cluster.run(Promise.all(causes))).toEqual(upTo(4).map(() => expect.stringContaining('NO_SPACE')))
+  })
+
+  it('keep a delete from failing for the puts that a full disk refuses', async () => {
+    const { cluster, store } = await withFullDisk(null)
     const calls = [store.delete('a'), store.put('b', ''), store.delete('first'), store.put('c', '')]
     expect(await cluster.run(Promise.all(calls.map(outcomeOf)))).toEqual(['ok', 'NO_SPACE', 'ok', 'NO_SPACE'])
   })

@@ -138,6 +138,18 @@ describe('a batch', () => {
     expect({ keys: sliced.keys, stateHash: sliced.stateHash }).toEqual({ keys: 3, stateHash: machine.stateHash })
   })
 
+  it('runs in time slices if it deletes large values', async () => {
+    const clock = new ManualClock()
+    const machine = started()
+    for (const key of ['a', 'b', 'c']) machine.run(put(key, 'v'.repeat(20_000)))
+    const sliced = await machine.copy({ clock, longCommands: { keys: 10, stepKeys: 2, isTurnOver: () => true } })
+    const command = batch(remove('a'), remove('b'), remove('c'))
+    const applying = sliced.apply([sliced.entry(command)])
+    expect(applying).toBeInstanceOf(Promise)
+    expect(await clock.settled(Promise.resolve(applying))).toEqual([machine.run(command)])
+    expect(sliced.stateHash).toEqual(machine.stateHash)
+  })
+
   it('needs cluster version 8', () => {
     expect(started(8).run(batch(put('a'))).type).toBe('series')
     expect(machineAfter(epoch(1, { clusterVersion: 7 })).run(batch(put('a')))).toEqual({ type: 'refused', code: 'FEATURE_UNAVAILABLE' })

@@ -4,6 +4,8 @@ import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { valueLengthIn } from '../backend/sharing-batch.js'
 import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
+import { touchIn } from '../model/command-traits.js'
+import type { BatchCommand } from '../model/command-types.js'
 import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from '../model/key-range.js'
 import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from '../model/txn.js'
 import { MAX_TXN_OPERATIONS } from '../model/limits.js'
@@ -46,6 +48,16 @@ export function isHeavy(
   if (txnRefusal(txn, clusterVersion) !== null) return false
   const keys = keysInRanges(tables, txn, maxKeys)
   return keys > maxKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, maxKeys, timer, true))
+}
+
+/** Whether the values that a batch deletes or touches cost as much as `maxKeys` keys. Other writes move the old value without reading it. */
+export function isHeavyBatch(tables: TableReader, { writes }: BatchCommand, maxKeys: number): boolean {
+  let bytes = 0
+  for (const write of writes) {
+    const key = write.type === 'delete' ? write.key : write.type === 'txn' ? touchIn(write.txn)?.key : undefined
+    if (key !== undefined && keyRefusal(key) === null) bytes += valueLengthIn(tables, 'current', keyToString(key))
+  }
+  return bytes > maxKeys * VALUE_BYTES_PER_UNIT
 }
 
 /** Counts the puts that move the old value to the history without reading it. A leased key's head may be too long for that. */

@@ -9,7 +9,7 @@
  * Only the attempt is shared. Each write keeps its sequence number, so its call has its own result, deadline and signal, and can be retried
  * alone.
  */
-import { encodeCommand, refusalError } from '@balsa/machine/internal'
+import { addsData, encodeCommand, refusalError } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import { type BatchForm, batchFormOf } from './batch-forms.js'
@@ -80,7 +80,7 @@ class Batch {
     this.#form = form
     this.#session = session
     this.#sequence = sequence
-    this.#attempt = new SharedAttempt(backend, null)
+    this.#attempt = new SharedAttempt(backend, this.#writes, null)
   }
 
   accepts(form: BatchForm | null, bytes: number, session: ClientSession, sequence: number): boolean {
@@ -138,15 +138,19 @@ class SharedAttempt implements AttemptHandlers {
   /** How many writes have joined, and have neither an outcome nor been cancelled. */
   pending = 0
   readonly #backend: StoreBackend
+  readonly #writes: readonly Draft[]
   /** The handlers of those writes, by their position in the batch. */
   readonly #handlers: (AttemptHandlers | undefined)[] = []
   /** Null until the batch is complete. */
   #request: StoreRequest | null
   #sent: Attempt | null = null
   #next: SharedAttempt | null = null
+  /** Whether it has ended with an unknown outcome. Only then may it be repeated: none of its writes can have been told of a refusal. */
+  #isInDoubt = false
 
-  constructor(backend: StoreBackend, request: StoreRequest | null) {
+  constructor(backend: StoreBackend, writes: readonly Draft[], request: StoreRequest | null) {
     this.#backend = backend
+    this.#writes = writes
     this.#request = request
   }
 
@@ -157,10 +161,10 @@ class SharedAttempt implements AttemptHandlers {
     if (this.#request !== null && this.#sent === null) this.send(this.#request)
   }
 
-  /** Returns the attempt that repeats this one's bytes, or null if that has ended too. */
+  /** Returns the attempt that repeats this one's bytes, or null if there is none to join. */
   next(): SharedAttempt | null {
-    if (this.#next?.pending === 0) return null
-    this.#next ??= new SharedAttempt(this.#backend, this.#request)
+    if (!this.#isInDoubt || this.#next?.pending === 0) return null
+    this.#next ??= new SharedAttempt(this.#backend, this.#writes, this.#request)
     return this.#next
   }
 
@@ -191,10 +195,13 @@ class SharedAttempt implements AttemptHandlers {
   }
 
   onError(error: BalsaError, retryAfterMs: number | null): void {
-    // A batch can be refused for its size, or because one of its writes adds data. Each write then learns its own outcome from a retry.
-    const mayDiffer = error.family === 'refused' && (retryAfterMs === null || error.code === 'NO_SPACE')
-    const reported = mayDiffer ? retryAlone() : error
-    for (let at = 0; at < this.#handlers.length; at++) this.#end(at)?.onError(reported, mayDiffer ? 0 : retryAfterMs)
+    this.#isInDoubt = error.family === 'unknown'
+    for (const [at, write] of this.#writes.entries()) {
+      // A batch can be refused for its size, or because another of its writes adds data. The write then learns its outcome from a retry.
+      const mayDiffer = error.code === 'NO_SPACE' ? !addsData(write) : error.family === 'refused' && retryAfterMs === null
+      if (mayDiffer) this.#end(at)?.onError(retryAlone(), 0)
+      else this.#end(at)?.onError(error, retryAfterMs)
+    }
   }
 
   /** A write that has been sent can still take effect while another one needs the attempt. */
