@@ -5,10 +5,10 @@
  * Compares a single node with what one process would use instead. Needs node:sqlite (Node.js 22.13), and valkey-server on PATH or in
  * VALKEY_BIN. It installs ioredis from npm.
  *
- *   --only LIST      loads as WORK:CALLERS, or all: each WORK with 1 and 64 callers. WORK is get, getMany or range (of ten keys), getWithTtl,
- *                    put, ttl (a put with one), touch, append, increment, hit (an increment in a window), create (a compareAndPut and a
- *                    delete), update, transaction (of two puts), lock (and its release) or message (until it is back).
- *                    Values have 256 bytes, or 16 KiB in WORK-large
+ *   --only LIST      loads as WORK:CALLERS, or all: each WORK with 1 and 64 callers. WORK is get, getMany or range (of ten keys),
+ *                    getWithTtl, put, ttl (a put with one), touch, append, increment, hit (an increment in a window), create (a
+ *                    compareAndPut and a delete), update, transaction (of two puts), lock (and its release) or message (until it is
+ *                    back). Values have 256 bytes, or 16 KiB in WORK-large
  *   --sides LIST     any of balsa (unshared), shared (in the process that runs the member), joined (in another process), connect (to
  *                    a single node's client port), sqlite (get and put only; a WAL, synchronous=FULL and a commit for each call) and
  *                    valkey (appendfsync always)

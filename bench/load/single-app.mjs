@@ -26,7 +26,10 @@ const nextId = () => String(++lastId).padStart(ID_DIGITS, '0')
 /** Resolves the calls that wait for their own message. @type {Map<string, (value?: unknown) => void>} */
 const awaited = new Map()
 
-/** Returns each kind of work on one size of value, and writes the keys that it needs. @param {string} size @param {number} bytes @param {number} count */
+/**
+ * Returns each kind of work on one size of value, and a function that writes the keys for it.
+ * @param {string} size @param {number} bytes @param {number} count
+ */
 function worksOf(size, bytes, count) {
   const padding = 'x'.repeat(bytes - ID_DIGITS)
   /** Each value is new, because SQLite skips the write of a row that has not changed. */

@@ -81,7 +81,10 @@ export function internalClasses({ folders, entries, packages }) {
     declarationsOf(specifier.startsWith('.') ? join(dirname(importer), specifier) : (packages.get(specifier) ?? specifier))
   const modules = new Map(folders.flatMap(declarationFilesIn).map((file) => [file, readModule(file, locate)]))
 
-  /** Identifies the declaration that a name stands for. Empty if it is not ours. @param {string} file @param {string} name @returns {string[]} */
+  /**
+   * Identifies the declaration that a name stands for. Empty if it is not ours.
+   * @param {string} file @param {string} name @returns {string[]}
+   */
   function originOf(file, name) {
     const module = modules.get(file)
     if (module === undefined) return []

@@ -31,7 +31,10 @@ test('a subclass and its ancestors keep separate members of one name', async () 
 
 test('a nested class reaches the members of the class around it', async () => {
   const { value } = await evaluate(`
-    class Shown { #outer = 1; sum() { return new (class Inner { #inner = 2; add(other) { return this.#inner + other.#outer } })().add(this) } }
+    class Shown {
+      #outer = 1
+      sum() { return new (class Inner { #inner = 2; add(other) { return this.#inner + other.#outer } })().add(this) }
+    }
     export const value = new Shown()`)
   assert.deepEqual({ sum: value.sum(), keys: Object.keys(value) }, { sum: 3, keys: [] })
 })
