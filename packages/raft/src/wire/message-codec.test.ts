@@ -1,13 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { AppendEntries, Message, MessageType } from '../core/messages.js'
+import type { AppendEntries, Health, Message, MessageType } from '../core/messages.js'
 import { BalsaError } from '../base/errors.js'
 import { encodeConfiguration } from '../base/configuration-codec.js'
 import { asIndex, asMemberId, asTerm, type Configuration, type Entry, EntryType, foundingConfiguration } from '../base/types.js'
 import { ByteWriter } from '../base/bytes.js'
 import { decodeMessage, encodeMessage, laneOf, reuseMessage } from './message-codec.js'
 import { MEANING } from '../core/succession.js'
-import type { Health } from '../core/messages.js'
 
 const configuration: Configuration = {
   ...foundingConfiguration([]),

@@ -50,7 +50,11 @@ describe('watchReplica', () => {
       const reason = 'writes to the log take 150 ms'
       tell({ type: 'automaticTransfer', target: asMemberId(77_777), reason, outcome })
     }
-    expect(logged[0]).toMatchObject({ target: 'n2', reason: 'writes to the log take 150 ms', message: expect.stringMatching(/is slow/) })
+    expect(logged[0]).toMatchObject({
+      target: 'n2',
+      reason: 'writes to the log take 150 ms',
+      message: expect.stringMatching(/better leader/),
+    })
     expect(logged).toHaveLength(4)
     expect(metrics.automaticTransfers.get({ outcome: 'done' })).toBe(1)
     expect(metrics.automaticTransfers.get({ outcome: 'failed' })).toBe(1)

@@ -84,6 +84,8 @@ export function showEvent(event: Exclude<CoreEvent, { type: 'snapshotTransfer' }
       return `configuration at ${event.index}: ${showConfiguration(event.configuration)}`
     case 'truncated':
       return `cuts off ${event.fromIndex}..${event.lastIndex}`
+    case 'automaticTransfer':
+      return `handover to ${event.target}: ${event.outcome}`
     case 'peerState':
       return `feeds ${event.peer} by ${event.state}`
   }
