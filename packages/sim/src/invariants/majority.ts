@@ -197,8 +197,9 @@ class MajorityPhase {
     const { world, random, plan } = this.#nemesis
     const leader = this.#leader
     const contact = this.#majority.find(({ id, isWitness }) => !isWitness && this.#configuration?.voters.includes(id))
-    // Only the default cool-down outlasts a period, and so keeps leadership away from an unstable member that reaches more members.
-    const mayBePeriodic = this.#minority.length === 1 || plan.slowness.coolDownMs === undefined
+    // Only the default cool-down outlasts a period, and so keeps leadership away from an unstable member that is otherwise better.
+    const mayBeBetter = this.#minority.length > 1 || this.#conditions.length > 0
+    const mayBePeriodic = !mayBeBetter || plan.slowness.coolDownMs === undefined
     // Members of the first release cannot test their links.
     const isUsable = (name: LastingFaultName): boolean =>
       PERIODIC.includes(name) ? mayBePeriodic : plan.service?.upgrade !== true || !NEED_LINK_TEST.includes(name)

@@ -60,6 +60,23 @@ it('returns leadership to a member in a crash loop only once, and again when it 
   expect(unstable.replica.role).toBe('leader')
 })
 
+it('stops handing over from unfit members to one in a crash loop', async () => {
+  const cluster = await TestReplicas.open(3)
+  const unstable = await cluster.leader()
+  let elections = 0
+  for (const { replica } of cluster.members.filter((member) => member !== unstable)) {
+    replica.reportUnfit('a test')
+    replica.on('role', ({ role }) => void (role === 'leader' && elections++))
+  }
+  for (let round = 0; round < 20; round++) {
+    await cluster.crash(unstable)
+    await cluster.clock.advanceAsync(1000)
+    await cluster.restart(unstable)
+    await cluster.clock.advanceAsync(9000)
+  }
+  expect(elections).toBe(2)
+})
+
 it.each([
   ['a member can send but not receive', 3, '0>1 2>1'],
   ['every successor would lose another member', 4, '0>1 1>0 2>3 3>2'],
