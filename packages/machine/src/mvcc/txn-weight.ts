@@ -50,7 +50,7 @@ export function isHeavy(
   return keys > maxKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, maxKeys, timer, true))
 }
 
-/** Whether the values that a batch deletes or touches cost as much as `maxKeys` keys. Other writes move the old value without reading it. */
+/** Whether the values that a batch deletes or touches cost as much as `maxKeys` keys. Other writes do not read the old value. */
 export function isHeavyBatch(tables: TableReader, { writes }: BatchCommand, maxKeys: number): boolean {
   let bytes = 0
   for (const write of writes) {

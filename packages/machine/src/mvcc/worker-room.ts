@@ -21,15 +21,22 @@ const WORKER_LEASES = { from: leaseKey(firstMarkedLease(WORKER_LEASE_MARK)), to:
 export const hasRoomForWorkerLease = (tables: TableReader): boolean =>
   tables.keys('leases', WORKER_LEASES, MAX_WORKER_LEASES).length < MAX_WORKER_LEASES
 
-/** `operations` are all that a transaction will run. Each put among them has passed `isWorkerPut`. */
-export function hasRoomForWorkerPuts(tables: TableReader, operations: readonly TxnOperation[]): boolean {
-  const isStored = (key: Uint8Array): boolean => valueLengthIn(tables, 'current', keyToString(key)) > 0
-  const deletedTokens = new Set<ByteString>()
+const isStored = (tables: TableReader, key: Uint8Array): boolean => valueLengthIn(tables, 'current', keyToString(key)) > 0
+
+/** The names of the stored tokens that the operations delete. */
+function deletedTokensOf(tables: TableReader, operations: readonly TxnOperation[]): Set<ByteString> {
+  const names = new Set<ByteString>()
   for (const operation of operations) {
     if (operation.type !== 'delete' || operation.rangeEnd.length > 0) continue
     const deleted = workerKeyOf(operation.key)
-    if (deleted?.kind === 'token' && isStored(operation.key)) deletedTokens.add(deleted.name)
+    if (deleted?.kind === 'token' && isStored(tables, operation.key)) names.add(deleted.name)
   }
+  return names
+}
+
+/** `operations` are all that a transaction will run. Each put among them has passed `isWorkerPut`. */
+export function hasRoomForWorkerPuts(tables: TableReader, operations: readonly TxnOperation[]): boolean {
+  const deletedTokens = deletedTokensOf(tables, operations)
   const writtenTokens = new Set<ByteString>()
   const lines: ByteString[] = []
   let registrations = 0
@@ -37,7 +44,7 @@ export function hasRoomForWorkerPuts(tables: TableReader, operations: readonly T
     if (operation.type !== 'put') continue
     const written = workerKeyOf(operation.key)
     if (written?.kind === 'token') {
-      if (!isStored(operation.key) && !deletedTokens.delete(written.name)) return false
+      if (!isStored(tables, operation.key) && !deletedTokens.delete(written.name)) return false
       writtenTokens.add(written.name)
     } else if (written?.kind === 'line') {
       lines.push(written.name)
