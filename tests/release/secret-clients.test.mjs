@@ -36,3 +36,33 @@ for (const memberIsOld of [true, false]) {
     }
   })
 }
+
+test(`a subscriber of ${PREVIOUS} gets each message of a shared put once, also across a reconnect`, async (context) => {
+  /** @type {typeof current} */
+  const previous = await import(pathToFileURL(releasedBuild().index).href)
+  const { directory, members: all } = await appDirectory(context)
+  const access = { members: { a: all.a }, secret: 's'.repeat(32), deadlineMs: 60_000 }
+  const open = () => current.openStore({ ...access, dataDir: join(directory, 'a'), id: 'a' })
+  let member = await open()
+  const client = await previous.connect(access)
+  try {
+    const messages = await client.channel('c').subscribe({ signal: AbortSignal.timeout(60_000) })
+    let sent = 0
+    /** The messages exceed the subscriber's window, so that it has received only some of them when the member stops. */
+    const sendBursts = async () => {
+      const before = await member.put('k', '')
+      for (let round = 0; round < 10; round++) await Promise.all(Array.from({ length: 500 }, () => member.channel('c').publish(sent++)))
+      const puts = (await member.put('k', '')).revision - before.revision
+      assert.ok(puts < 1000, `${puts} puts for 5000 messages`)
+    }
+    await sendBursts()
+    await member.close()
+    member = await open()
+    await sendBursts()
+    await member.channel('c').publish(sent++)
+    for (let at = 0; at < sent; at++) assert.equal((await messages.next()).value, at)
+  } finally {
+    await client.close()
+    await member.close()
+  }
+})

@@ -7,6 +7,7 @@ import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
 import { deliveredBytes, EventReader } from './events.js'
 import type { ChangedKeys, EventJournal, SharedEvent } from '../mvcc/event-journal.js'
 import { HistoryPass } from './history-pass.js'
+import { unpackEvent } from './message-pack.js'
 import { RangeIndex } from './range-index.js'
 import type { WatchDelivery, Watcher, WatchRequest } from './types.js'
 import type { StoreEvent } from '../model/key-record.js'
@@ -489,9 +490,11 @@ export class WatchHub {
         // Check the time first, because the event's previous value may have to be read from disk.
         if (state.previous && events.length > 0 && this.#timer.isUp()) return { events, bytes, nextPlace: event.place }
         const view = event.view(state.previous)
-        const size = deliveredBytes(view)
+        const messages = unpackEvent(view, state.previous)
+        const size = messages?.reduce((sum, message) => sum + deliveredBytes(message), 0) ?? deliveredBytes(view)
         if (bytes + size > budget && events.length > 0) return { events, bytes, nextPlace: event.place }
-        events.push(view)
+        if (messages === null) events.push(view)
+        else for (const message of messages) events.push(message)
         bytes += size
       }
       invariant(page.length > 0, 'a pending revision has the events that were found in it', { revision, place, last })

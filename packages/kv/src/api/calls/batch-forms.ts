@@ -5,12 +5,15 @@ import type { Draft } from './draft.js'
 
 export interface BatchForm {
   readonly maxWrites: number
+  /** Whether a put may hold several messages. Members of earlier cluster versions would deliver it as one. */
+  readonly hasPacks: boolean
   holds(draft: Draft): boolean
   commandOf(stamp: WriteStamp, writes: readonly Draft[]): Command
 }
 
 const BATCH: BatchForm = {
   maxWrites: MAX_BATCH_WRITES,
+  hasPacks: true,
   holds: mayJoinBatch,
   commandOf: (stamp, writes) => ({ type: 'batch', stamp, writes }),
 }
@@ -20,6 +23,7 @@ const isExpiringPut = (draft: Draft): draft is Draft & { readonly type: 'put'; r
 
 const PUT_SERIES: BatchForm = {
   maxWrites: MAX_SERIES_PUTS,
+  hasPacks: false,
   holds: isExpiringPut,
   commandOf: (stamp, writes) => ({ type: 'putSeries', stamp, puts: writes.filter(isExpiringPut) }),
 }

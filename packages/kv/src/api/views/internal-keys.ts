@@ -2,8 +2,6 @@
 import { isKeyLease, isLockLease, keyToString } from '@balsa/machine/internal'
 import type { KeyValue } from '../store-types.js'
 
-export const CHANNEL_PREFIX = '_channels/1/'
-
 /** The root of the queues or channels of this namespace, or of a nested one. A key such as `cron_jobs/1/runs/5` is the application's. */
 const LIBRARY_KEY = /(?:^|[^\w\x80-\xff])_(?:jobs\/1\/[^/]+|channels\/1)\//
 
