@@ -17,6 +17,7 @@ type Condition = (arena: Arena, member: SimMember, other: SimMember) => () => vo
 const SHORT_MIB = 256
 /** A busy event loop is blocked this many times as long as it runs. */
 const BLOCKED_RATIO = 30
+const MIN_CHUNK_BYTES = 1000
 
 export const slownessOf = (plan: Plan): SlownessPolicy => ({ ...DEFAULT_SLOWNESS, ...plan.slowness })
 
@@ -102,7 +103,9 @@ export function drawConditions({ world, plan }: Arena, random: SeededRandom): Co
   const longestMs = Math.max(syncMs(plan), blockedMs(plan), 2 * distanceMs(plan))
   // Job workers keep writing. A slow disk could not create the simulator's tiny log segments fast enough, at five fsyncs each.
   const slowDisk = plan.profile === 'jobs' ? [] : (['slowDisk'] as const)
-  if (hasSpareCapacity(plan, 2 * longestMs)) names.push(...slowDisk, 'busyLoop', 'distant')
+  // A busy member stores about six chunks a second. With tiny ones, it would not finish a snapshot within the phase.
+  const busyLoop = (plan.core.snapshotChunkBytes ?? Infinity) < MIN_CHUNK_BYTES ? [] : (['busyLoop'] as const)
+  if (hasSpareCapacity(plan, 2 * longestMs)) names.push(...slowDisk, ...busyLoop, 'distant')
   const first = random.pick(names)
   // Two cuts could split the majority, and two blocks of one event loop would undo each other.
   return [first, random.pick(names.filter((name) => name !== first || (name !== 'cutLink' && name !== 'busyLoop')))]

@@ -61,7 +61,10 @@ class MajorityPhase {
     this.#minority = minority
     this.#conditions = conditions
     this.#elections = elections
-    this.#attemptMs = Math.max(MIN_ATTEMPT_MS, nemesis.plan.core.electionTimeoutMs)
+    // These conditions delay each of the many file operations with which a tiny log segment begins. The client then gets the two election
+    // timeouts that it has by default.
+    const timeouts = this.#has('busyLoop') || this.#has('slowDisk') ? 2 : 1
+    this.#attemptMs = timeouts * Math.max(MIN_ATTEMPT_MS, nemesis.plan.core.electionTimeoutMs)
     // The client starts at a member of the minority.
     const endpoints = [...minority.slice(-1), ...this.#majority].map(({ id }) => `m${id}:client`)
     const times = { attemptTimeoutMs: this.#attemptMs, connectTimeoutMs: 2 * this.#attemptMs, deadlineMs: this.#ttlMs }
@@ -279,6 +282,8 @@ class MajorityPhase {
   async #eventually<Value>(what: string, attempt: () => Promise<Value>): Promise<Value> {
     const untilMs = this.#world.nowMs + this.#boundMs
     for (;;) {
+      // An application can make a call only while its event loop runs.
+      await holdsWithin(this.#world, this.#attemptMs, () => this.#majority.every(({ life }) => life?.paused !== true))
       const outcome = await outcomeWithin(this.#world, 2 * this.#ttlMs, attempt())
       if (outcome.state === 'fulfilled') return outcome.value as Value
       if (this.#world.nowMs > untilMs)
