@@ -105,7 +105,9 @@ export function drawConditions({ world, plan }: Arena, random: SeededRandom): Co
   const slowDisk = plan.profile === 'jobs' ? [] : (['slowDisk'] as const)
   // A busy member stores about six chunks a second. With tiny ones, it would not finish a snapshot within the phase.
   const busyLoop = (plan.core.snapshotChunkBytes ?? Infinity) < MIN_CHUNK_BYTES ? [] : (['busyLoop'] as const)
-  if (hasSpareCapacity(plan, 2 * longestMs)) names.push(...slowDisk, ...busyLoop, 'distant')
+  // A request that a follower forwards takes two such round trips.
+  const fitsTimeout = 4 * longestMs < plan.requestTimeoutMs
+  if (fitsTimeout && hasSpareCapacity(plan, 2 * longestMs)) names.push(...slowDisk, ...busyLoop, 'distant')
   const first = random.pick(names)
   // Two cuts could split the majority, and two blocks of one event loop would undo each other.
   return [first, random.pick(names.filter((name) => name !== first || (name !== 'cutLink' && name !== 'busyLoop')))]
