@@ -114,6 +114,7 @@ export class SupervisedReplica {
       handlePeerCalls: (method, handler) => this.#subscribe((replica) => replica.handlePeerCalls(method, handler)),
       events: (options) => (reopens ? { [Symbol.asyncIterator]: () => this.#events(options) } : this.#current.events(options)),
       reportUnfit: (reason) => this.#setUp('unfit', (replica) => replica.reportUnfit(reason)),
+      preferLeaders: (ids) => this.#setUp('preferred', (replica) => replica.preferLeaders(ids)),
       setMinClusterVersion: (version) => this.#setUp(version, (replica) => replica.setMinClusterVersion(version)),
       close: (options) => this.#close(options),
       [FAIL]: (error) => this.#current[FAIL](error),

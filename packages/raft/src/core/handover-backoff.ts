@@ -7,7 +7,7 @@ import { TIMEOUTS } from './timers.js'
 
 export const DEFAULT_COOL_DOWN_MS = 30_000
 
-/** What a handover would mend: a leader that cannot commit, a member that is left out, or only a leader's slowness or unfitness. */
+/** What a handover would mend: a leader that cannot commit, a member that is left out, or only slowness, unfitness or priority. */
 export const URGENCY = { outage: 0, memberLeftOut: 1, preference: 2 } as const
 export type Urgency = keyof typeof URGENCY
 

@@ -104,3 +104,25 @@ it('a slow leader stays while it prepares a snapshot for a peer', () => {
   node.step({ type: 'snapshotReadFailed', peer: asMemberId(3) })
   expect(survey(node, { 2: {}, 3: {} })).toEqual([2])
 })
+
+describe('preferred leaders', () => {
+  function preferring(ids: number[]): IsolatedCore {
+    const node = new IsolatedCore({ checkQuorum: false }).lead()
+    for (const id of [2, 3]) node.receive(ackFrom(id, node.core.term, node.core.lastIndex))
+    node.core.reportHealth('healthy', '')
+    node.core.setCoolDown(100)
+    node.core.preferLeaders(ids.map(asMemberId))
+    node.tick(100)
+    return node
+  }
+
+  it.each([
+    { preferred: [3, 2, 1], third: 'healthy', targets: [3] },
+    { preferred: [3, 2, 1], third: 'slow', targets: [2] },
+    { preferred: [3, 1, 2], third: 'slow', targets: [] },
+    { preferred: [1, 2, 3], third: 'healthy', targets: [] },
+    { preferred: [], third: 'healthy', targets: [] },
+  ] as const)('with $preferred and member 3 $third, member 1 hands over to $targets', ({ preferred, third, targets }) => {
+    expect(survey(preferring([...preferred]), { 2: {}, 3: { health: third } })).toEqual(targets)
+  })
+})

@@ -33,6 +33,10 @@ function reachOf({ configuration }: CoreState, reached: readonly MemberId[]): nu
   return members.reduce((sum, { id }) => sum + (isVoter(configuration, id) ? configuration.members.length : 1), 0)
 }
 
+function priorityOf({ preferredLeaders }: CoreState, id: MemberId): number {
+  return preferredLeaders.includes(id) ? preferredLeaders.length - preferredLeaders.indexOf(id) : 0
+}
+
 function isCurrent(state: CoreState, peer: Progress): boolean {
   const limitMs = allowanceMs(state, peer)
   // If its writes take longer than a transfer may, every attempt would fail, and refuse proposals meanwhile.
@@ -54,6 +58,7 @@ export function peerStandings(state: CoreState, { peers }: Leadership, survey: S
       isCurrent: isCurrent(state, peer),
       reach: reachOf(state, reached),
       hasSpace: hasSpace || !isCopyNeeded,
+      priority: priorityOf(state, id),
       matchIndex,
     }
   }
@@ -66,7 +71,8 @@ export function ownStanding(state: CoreState, { peers }: Leadership, survey: Sur
   const reached = [id, ...heard.map((peer) => peer.id), ...(survey?.reports.get(id)?.reached ?? [])]
   // A handover would abort the snapshot that another peer is receiving, and the end of that transfer frees space.
   const hasSpace = heard.some(({ snapshot }) => snapshot?.phase === 'sending') || !heard.some(({ snapshot }) => snapshot?.lacksSpace)
-  return { id, health, isCurrent: true, reach: reachOf(state, reached), hasSpace, matchIndex: log.lastIndex }
+  const priority = priorityOf(state, id)
+  return { id, health, isCurrent: true, reach: reachOf(state, reached), hasSpace, priority, matchIndex: log.lastIndex }
 }
 
 /** Whether the peer reaches a quorum of members that can record a vote. */
@@ -104,7 +110,8 @@ function betterLeader(state: CoreState, leadership: Leadership, survey: Survey |
     return isWanted && state.backoff.permits(peer.id, urgency, state.nowMs) && wouldWin(state, leadership, survey?.reports.get(peer.id))
   }
   const successor = pickSuccessor(peerStandings(state, leadership, survey).filter(isEligible), own)
-  return successor === null ? null : { id: successor.id, by: advantageOf(successor, own) ?? 'ability' }
+  const by = successor === null ? null : advantageOf(successor, own)
+  return successor === null || by === null ? null : { id: successor.id, by }
 }
 
 /** Whether a survey could lead to a handover: it would, if every peer reached all members and had space. */
@@ -147,5 +154,6 @@ export function considerHandover(state: CoreState, leadership: Leadership, repor
 function reasonOf(state: CoreState, by: Criterion): string {
   if (by === 'reach') return 'a member that this leader cannot reach is connected to the target'
   if (by === 'space') return 'a peer needs a copy of the state, which does not fit on this disk'
+  if (by === 'priority') return 'the target is a preferred leader'
   return state.isDiskFull ? 'the disk is full' : state.reported.reason
 }

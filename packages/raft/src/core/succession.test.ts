@@ -9,13 +9,14 @@ const member = (id: number, facts: Partial<Standing> = {}): Standing => ({
   isCurrent: true,
   reach: 3,
   hasSpace: true,
+  priority: 0,
   matchIndex: asIndex(7),
   ...facts,
 })
 
 /** Every combination of the facts that differ between members that are up to date. */
 const KINDS = (Object.keys(MEANING) as Health[]).flatMap((health) =>
-  [1, 2, 3].flatMap((reach) => [true, false].map((hasSpace) => ({ health, reach, hasSpace }))),
+  [1, 2, 3].flatMap((reach) => [true, false].flatMap((hasSpace) => [0, 1].map((priority) => ({ health, reach, hasSpace, priority })))),
 )
 
 /** Every cluster of `size` members, up to the order of their ids. */
@@ -67,6 +68,11 @@ it.each<[string, Partial<Standing>, Partial<Standing>, string | null]>([
   ['a badly connected leader and a peer that is reported unfit', { reach: 2 }, { health: 'reportedUnfit' }, null],
   ['an unfit leader and a healthy peer that reaches fewer members', { health: 'reportedUnfit' }, { reach: 2 }, null],
   ['an unfit leader and a peer that has not measured itself', { health: 'reportedUnfit' }, { health: 'unknown' }, null],
+  ['a healthy leader and a preferred peer', {}, { priority: 1 }, 'priority'],
+  ['a healthy leader and a preferred peer that is slow', {}, { priority: 1, health: 'slow' }, null],
+  ['a healthy leader and a preferred peer that reaches fewer members', {}, { priority: 1, reach: 2 }, null],
+  ['a slow leader and a preferred peer that is slow too', { health: 'slow' }, { priority: 1, health: 'slow' }, null],
+  ['a preferred leader that is slow and a healthy peer', { priority: 1, health: 'slow' }, {}, 'speed'],
   ['a stalled leader and a peer that is reported unfit', { health: 'stalledDisk' }, { health: 'reportedUnfit' }, 'ability'],
   ['a full leader and a full peer that reaches more members', { health: 'fullDisk', reach: 2 }, { health: 'fullDisk' }, null],
   ['a full leader and a peer of 0.10.0 that may be stalled', { health: 'fullDisk' }, { health: 'unhealthy' }, null],

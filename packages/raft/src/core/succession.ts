@@ -32,6 +32,8 @@ export interface Standing {
   readonly reach: number
   /** False if a peer needs a copy of the state, and this member's disk has no space for one. */
   readonly hasSpace: boolean
+  /** Higher if the application prefers it as the leader. */
+  readonly priority: number
   readonly matchIndex: LogIndex
 }
 
@@ -42,6 +44,7 @@ const CRITERIA = {
   reach: ({ reach }: Standing): number => reach,
   space: ({ hasSpace }: Standing): number => Number(hasSpace),
   speed: ({ health }: Standing): number => MEANING[health].speed,
+  priority: ({ priority }: Standing): number => priority,
 }
 
 export type Criterion = keyof typeof CRITERIA
@@ -49,7 +52,7 @@ const IN_ORDER = Object.keys(CRITERIA) as readonly Criterion[]
 
 /** Returns the first criterion by which two members differ, and by how much the first is ahead. */
 function compare(one: Standing, other: Standing): { readonly by: Criterion; readonly margin: number } {
-  const by = IN_ORDER.find((criterion) => CRITERIA[criterion](one) !== CRITERIA[criterion](other)) ?? 'speed'
+  const by = IN_ORDER.find((criterion) => CRITERIA[criterion](one) !== CRITERIA[criterion](other)) ?? 'priority'
   return { by, margin: CRITERIA[by](one) - CRITERIA[by](other) }
 }
 
@@ -61,6 +64,7 @@ export function advantageOf(peer: Standing, leader: Standing): Criterion | null 
   if (peer.health === 'reportedUnfit' && by !== 'ability') return null
   // Unknown speed lies between slow and healthy, and may turn out to be either.
   if (by === 'speed' && (peer.health !== 'healthy' || leader.health === 'unknown')) return null
+  if (by === 'priority' && peer.health !== 'healthy') return null
   return margin > 0 ? by : null
 }
 
