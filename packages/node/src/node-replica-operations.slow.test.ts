@@ -7,8 +7,7 @@ import { text } from 'node:stream/consumers'
 import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { BalsaError } from '@balsa/raft'
-import { FAIL } from '@balsa/raft/internal'
-import { SILENT_LOGGER } from '@balsa/server/internal'
+import { FAIL, SILENT_LOGGER } from '@balsa/raft/internal'
 import { run } from '../../cli/src/cli.test-support.js'
 import type {
   AppliedCommand,

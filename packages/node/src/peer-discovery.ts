@@ -1,6 +1,8 @@
 /** Decides from the options of `openStore`, `replicate` and `Replica.open` whether a member bootstraps, joins or restarts. */
 import { NodeClock } from '@balsa/host'
 import {
+  clusterIdOf,
+  DEFAULT_IDENTITY,
   findStartOrDefer,
   type NodePorts,
   type PeerAccess,
@@ -8,12 +10,11 @@ import {
   type Place,
   planSearch,
   probesOn,
+  soleMember,
   tokenIdOf,
 } from '@balsa/host/internal'
 import { asMemberId } from '@balsa/raft'
-import { type BootstrapOptions, findStartingPoint } from '@balsa/raft/internal'
-import type { Logger } from '@balsa/server'
-import { clusterIdOf, DEFAULT_IDENTITY, drawId, SILENT_LOGGER, soleMember } from '@balsa/server/internal'
+import { type BootstrapOptions, drawId, findStartingPoint, type Logger, SILENT_LOGGER } from '@balsa/raft/internal'
 import { type Cluster, peerSocketsOf } from './cluster-options.js'
 import type { Opening } from './embedded/opening.js'
 

@@ -1,5 +1,5 @@
-export { formatId } from './base/ids.js'
-export type { Logger } from './base/logger.js'
+export { formatId } from '@balsa/raft'
+export type { Logger } from '@balsa/raft/internal'
 export { VERSION } from './base/version.js'
 export { parseConfig } from './config/config.js'
 export type { MemberOptions } from './member/member-options.js'

@@ -4,12 +4,11 @@ import { performance } from 'node:perf_hooks'
 import { isatty } from 'node:tty'
 import { NodeClock } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
-import { codeOf, messageOf } from '@balsa/raft/internal'
-import { formatId, type Logger, Member, VERSION } from '@balsa/server'
+import { codeOf, errorFields, type Logger, messageOf } from '@balsa/raft/internal'
+import { formatId, Member, VERSION } from '@balsa/server'
 import {
   createLogger,
   type EmbeddingOptions,
-  errorFields,
   escapeControl,
   type MemberTls,
   openMemberTls,

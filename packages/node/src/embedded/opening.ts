@@ -1,8 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
-import { eventOf, type Obstacle, StorageEvent } from '@balsa/raft/internal'
-import type { Logger } from '@balsa/server'
-import { SILENT_LOGGER } from '@balsa/server/internal'
+import { eventOf, type Logger, type Obstacle, SILENT_LOGGER, StorageEvent } from '@balsa/raft/internal'
 
 /** The caller's abort signal and log outputs, used while a member opens. */
 export interface OpenContext {

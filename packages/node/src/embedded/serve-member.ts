@@ -1,6 +1,6 @@
 import type { MessagePort } from 'node:worker_threads'
-import { invariant } from '@balsa/raft/internal'
-import type { Logger, Member } from '@balsa/server'
+import { invariant, type Logger } from '@balsa/raft/internal'
+import type { Member } from '@balsa/server'
 import { manage } from './management.js'
 import { type HostedMember, hostMember } from './shared/member-host.js'
 import { startMember } from './start-member.js'

@@ -1,9 +1,9 @@
 /** Starts the member of an embedded store, and waits until it can serve. */
-import type { TlsSource } from '@balsa/host/internal'
+import { DEFAULT_IDENTITY, soleMember, type TlsSource } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
 import { Member, type MemberOptions } from '@balsa/server'
-import { DEFAULT_IDENTITY, type EmbeddingOptions, IS_OUT_OF_SPACE, soleMember } from '@balsa/server/internal'
+import { type EmbeddingOptions, IS_OUT_OF_SPACE } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
 import { findPlace } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'

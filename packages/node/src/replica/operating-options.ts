@@ -1,8 +1,7 @@
 /** The options and calls for operating a member, which `replicate` and `Replica.open` share with `openStore`. */
 import { DEFAULT_LIMITS } from '@balsa/host/internal'
 import { BalsaError, type ReplicaOptions } from '@balsa/raft'
-import type { OptionKinds } from '@balsa/raft/internal'
-import type { Logger } from '@balsa/server'
+import type { Logger, OptionKinds } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
 import type { MembershipCalls } from '../embedded/management-types.js'
 import { requireLogger } from '../embedded/store-options.js'

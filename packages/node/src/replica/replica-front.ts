@@ -1,16 +1,17 @@
 /** The membership calls of one replica. They work on any member, and retry until their deadline while there is no stable leader. */
+import { memberIdOf } from '@balsa/host/internal'
 import type { MemberDetail } from '@balsa/kv'
 import { asMemberId, BalsaError, type Clock, type MemberId, type MembershipChange, type Random, type Replica } from '@balsa/raft'
 import {
   type AnyStateMachine,
   atLeader,
   changesAtLeader,
+  drawId,
   type LeaderCall,
   type MemberFront,
   retryCall,
   transfersAtLeader,
 } from '@balsa/raft/internal'
-import { drawId, memberIdOf } from '@balsa/server/internal'
 import { memberDetails } from '@balsa/service/internal'
 import type { MembershipCall, MembershipAdmin } from '../embedded/membership-requests.js'
 

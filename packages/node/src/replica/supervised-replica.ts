@@ -1,5 +1,6 @@
 /** Gives the application one stable `Replica`, which delegates to the current replica as the lifecycle reopens it. */
 import { type DataDirectory, NodeClock } from '@balsa/host'
+import type { ReplicaMetrics } from '@balsa/host/internal'
 import {
   BalsaError,
   type CallOptions,
@@ -12,7 +13,6 @@ import {
   type WaitCondition,
 } from '@balsa/raft'
 import { CONNECTED, copyOfCommand, FAIL, type Lifecycle, ProposalLine, RECOVERY } from '@balsa/raft/internal'
-import type { ReplicaMetrics } from '@balsa/server/internal'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'

@@ -1,5 +1,5 @@
 /** Adds members' names to the ids in errors and log lines. The layers that write those texts know only ids. */
-import { formatId, type Member } from './types.js'
+import { type Configuration, formatId, type Member } from './types.js'
 
 /** An id that stands alone. One in parentheses has its name already, and one in a path or in quotes is not ours to change. */
 const BARE_ID = /(?<=^| )[0-9a-f]{12,16}(?=$|[ ,:;])/g
@@ -10,6 +10,19 @@ type Logger = Readonly<Record<'debug' | 'info' | 'warn' | 'error', Log>>
 
 /** Returns `name (id)`, or the id of a member without a known name. */
 export const describeId = (members: readonly Named[], id: number): string => new MemberNames(members).inText(formatId(id))
+
+/** Replaces the member ids in a message, decimal or hexadecimal, with the members' names. */
+export const withNames = ({ members }: Configuration, text: string): string =>
+  members.reduce(
+    (result, { id, name }) =>
+      name === ''
+        ? result
+        : result
+            .replaceAll(`${name} (${formatId(id)})`, name)
+            .replaceAll(String(id), name)
+            .replaceAll(formatId(id), name),
+    text,
+  )
 
 export class MemberNames {
   readonly #names = new Map<string, string>()

@@ -1,6 +1,7 @@
 import { BalsaError } from '@balsa/raft'
+import { errorFields, SILENT_LOGGER } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
-import { createLogger, errorFields, type LogFormat, type LogLevel, prettyLine, SILENT_LOGGER } from './logger.js'
+import { createLogger, type LogFormat, type LogLevel, prettyLine } from './logger.js'
 
 function lines(format: LogFormat, level: LogLevel = 'debug') {
   const written: string[] = []

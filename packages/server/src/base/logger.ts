@@ -1,9 +1,6 @@
-import type { Logger } from '@balsa/service'
+import type { Logger } from '@balsa/raft/internal'
 import type * as Pino from 'pino'
 import { requireLibrary } from './require-library.js'
-
-export type { Logger } from '@balsa/service'
-export { errorFields, SILENT_LOGGER } from '@balsa/service/internal'
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]

@@ -1,18 +1,19 @@
 /** The flags that say which cluster a member forms or joins, and under which peer address. */
 import { isIP } from 'node:net'
-import { DEFAULT_CLUSTER_TOKEN, formatAddress, parseAddress, preferredAddresses } from '@balsa/host/internal'
-import type { Member, MemberId } from '@balsa/raft'
+import {
+  type ClusterIdentity,
+  DEFAULT_IDENTITY,
+  formatAddress,
+  type FoundingMember,
+  identityOf,
+  memberIdOf,
+  parseAddress,
+  preferredAddresses,
+} from '@balsa/host/internal'
+import type { MemberId } from '@balsa/raft'
 import { parseDuration } from '@balsa/raft/internal'
-import { clusterIdOf, type FoundingMember, memberIdOf } from '../base/ids.js'
 import { configError, quoted, type Settings } from './settings.js'
 import { formatUrl, isSameAddress, isWildcard, parseUrl, readUrls, type Url } from './urls.js'
-
-interface ClusterIdentity {
-  readonly clusterId: number
-  readonly memberId: MemberId
-  /** The initial members, including this one, sorted by name. */
-  readonly members: readonly Member[]
-}
 
 export interface Bootstrap extends ClusterIdentity {
   /** The `host:port` at which the other members reach this one. */
@@ -44,22 +45,6 @@ interface Context {
 /** Member names may be as long as a DNS name, because kubeadm names a member after its node. */
 const MAX_NAME_LENGTH = 253
 const MAX_INITIAL_MEMBERS = 15
-
-/** The identity of an unnamed single-member cluster. `openStore` uses it too, so that balsad can open the same directory. */
-export const DEFAULT_IDENTITY = { name: 'default', token: DEFAULT_CLUSTER_TOKEN, peerAddress: '127.0.0.1:2380' } as const
-
-/** Returns the IDs and member list of the default single-member cluster. */
-export function soleMember(): ClusterIdentity {
-  const { name, token, peerAddress: address } = DEFAULT_IDENTITY
-  return identityOf(token, name, [{ name, address }])
-}
-
-/** Derives the IDs and the initial members. Their client addresses stay empty, because members exchange those when they connect. */
-const identityOf = (token: string, own: string, initial: readonly FoundingMember[]): ClusterIdentity => ({
-  clusterId: clusterIdOf(token, initial),
-  memberId: memberIdOf(token, own),
-  members: initial.map(({ name, address }) => ({ id: memberIdOf(token, name), name, address, clientAddress: '' })),
-})
 
 /** Returns null for a valid member name, and otherwise the rule that it breaks. */
 export const memberNameFault = (name: string): string | null =>

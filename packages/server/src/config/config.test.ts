@@ -1,5 +1,6 @@
+import { DEFAULT_IDENTITY, soleMember } from '@balsa/host/internal'
 import { describe, expect, it } from 'vitest'
-import { DEFAULT_IDENTITY, parseConfig, soleMember } from './config.js'
+import { parseConfig } from './config.js'
 import { describeFlags, environmentName, FLAG_NAMES, FLAGS } from './flags.js'
 
 const THREE = 'n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2480,n3=http://127.0.0.1:2580'

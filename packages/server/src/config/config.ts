@@ -18,7 +18,7 @@ import { configError, quoted, type Settings } from './settings.js'
 import type { TlsSetting } from './tls-flags.js'
 import { isSameAddress } from './urls.js'
 
-export { DEFAULT_IDENTITY, memberNameFault, soleMember } from './bootstrap.js'
+export { memberNameFault } from './bootstrap.js'
 
 /** The settings of a member process; `MemberOptions` describes most of them. Times are in ms, sizes in bytes. */
 export interface ServerConfig extends Bootstrap {

@@ -3,7 +3,7 @@ import { crc32 } from '@balsa/host'
 import type { KeyMetadata } from '@balsa/kv'
 import { type Credentials, encodeCommand, KvStateMachine, type QueryCaller, wireError } from '@balsa/machine/internal'
 import { BalsaError, ManualClock } from '@balsa/raft'
-import { CLIENT_MAGIC } from '@balsa/raft/internal'
+import { CLIENT_MAGIC, SILENT_LOGGER } from '@balsa/raft/internal'
 import {
   type Admission,
   type ClientLimits,
@@ -18,7 +18,6 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ClientPort } from './client-port.js'
 import { createGrpcServer, type GrpcServer } from '../transport/grpc/grpc-server.js'
 import { createHttpServer } from './http.js'
-import { SILENT_LOGGER } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { frames, RawClient } from '../socket.test-support.js'
 

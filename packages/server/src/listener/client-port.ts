@@ -11,10 +11,10 @@ import {
   type TlsSource,
 } from '@balsa/host/internal'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import type { Logger } from '@balsa/raft/internal'
 import { type ClientLimits, type ClientStream, type NativeServer, type RequestHandler, sweepEvery } from '@balsa/service/internal'
 import type { GrpcServer } from '../transport/grpc/grpc-server.js'
 import { PREFACE } from '../transport/http2/frames.js'
-import type { Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { restrictToProbes } from './http.js'
 import { createWebSocketServer, isWebSocketRequest } from './websocket.js'

@@ -1,12 +1,12 @@
 import { crc32 } from '@balsa/host'
 import { encodeCommand, KvStateMachine, type WatchRequest } from '@balsa/machine/internal'
 import { asIndex, asTerm, BalsaError, ManualClock } from '@balsa/raft'
+import { SILENT_LOGGER } from '@balsa/raft/internal'
 import { type ClientLimits, NativeServer, type RequestHandler } from '@balsa/service/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { ClientPort } from './client-port.js'
 import { createGrpcServer } from '../transport/grpc/grpc-server.js'
 import { createHttpServer } from './http.js'
-import { SILENT_LOGGER } from '../base/logger.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 import { frames, RawClient } from '../socket.test-support.js'
 

@@ -4,20 +4,25 @@ import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import { crc32, type DataDirectory, NodeClock } from '@balsa/host'
 import {
+  exportHealth,
   holdFile,
+  LateHeartbeats,
   type MemberTransport,
-  type NodePorts,
+  metersOf,
   networkOf,
+  type NodePorts,
   openMember,
   type Place,
   type Probes,
   probesOn,
+  watchReplica,
 } from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import {
   CONNECTED,
   type Lifecycle,
+  type Logger,
   MemberNames,
   type MemberNetwork,
   type RunContext,
@@ -25,9 +30,7 @@ import {
   waitingForDescriptors,
 } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica, type VersionLimit } from '@balsa/service/internal'
-import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
-import { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
 import {
   advertisedClientAddress,
   advertisedPeerAddress,
@@ -39,7 +42,6 @@ import {
 } from './member-options.js'
 import { type ReplicaHooks, replicaOptions } from './member-replica.js'
 import { openMemberTables, tableRepairs } from './member-tables.js'
-import { exportHealth, metersOf, watchReplica } from './member-watch.js'
 import { memoryWarning } from './memory-limit.js'
 import { requireOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { accessOf, listOf, peerNetwork } from './peer-network.js'

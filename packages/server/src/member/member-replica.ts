@@ -1,10 +1,10 @@
+import { meteredStateMachine } from '@balsa/host/internal'
 import { type CommandResult, type KvAnswer, type KvQuery, type KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
-import type { ReplicaSettings } from '@balsa/raft/internal'
+import { ABSENCE_MS, type ReplicaSettings } from '@balsa/raft/internal'
 import type { MemberService } from '@balsa/service/internal'
 import type { MemberSettings } from './member-options.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
-import { meteredStateMachine } from '../base/metrics/metered-ports.js'
 
 /** An upper bound on a command's encoded size beyond its keys and values. */
 const COMMAND_OVERHEAD_BYTES = 1024
@@ -21,8 +21,6 @@ const GROUP_COMMIT_MS = 1
  * then idles three quarters of the time. A read or watch on it makes it catch up at once.
  */
 const SPARE_DELAY_MS = 20
-/** How long the leader keeps log entries for an unreachable follower: long enough that a restarted follower needs no full snapshot. */
-export const ABSENCE_MS = 10_000
 /** The snapshot chunk size. Handling one chunk takes less than a millisecond of the event loop. */
 const SNAPSHOT_CHUNK_BYTES = 1024 * 1024
 /** The snapshot bytes in flight: enough that the round-trip time does not limit a transfer of gigabytes. */

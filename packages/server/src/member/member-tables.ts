@@ -11,8 +11,7 @@ import {
 } from '@balsa/host/internal'
 import { type Backend, KvStateMachine } from '@balsa/machine/internal'
 import type { Clock, FileSystem } from '@balsa/raft'
-import type { MemberPorts, RunContext } from '@balsa/raft/internal'
-import type { Logger } from '../base/logger.js'
+import type { Logger, MemberPorts, RunContext } from '@balsa/raft/internal'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 
 const PROGRESS_INTERVAL_MS = 5000

@@ -11,9 +11,8 @@ import {
   watchExpiry,
 } from '@balsa/host/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { errorFields, type Logger, messageOf } from '@balsa/raft/internal'
 import { type JwtTokens, openJwtTokens } from '../auth/jwt-tokens.js'
-import { errorFields, type Logger } from '../base/logger.js'
 import type { ServerConfig } from '../config/config.js'
 import type { TlsSetting } from '../config/tls-flags.js'
 import type { ClientTls } from '../listener/client-port.js'

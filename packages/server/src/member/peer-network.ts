@@ -1,16 +1,16 @@
 import {
   type PeerAccess,
+  type PeerMetrics,
   PeerPort,
   type Place,
   pskPeerSockets,
   type TcpTransportOptions,
   tlsPeerSockets,
   tokenIdOf,
+  transportLog,
 } from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'
-import type { PeerMetrics } from '../base/metrics/peer-metrics.js'
 import type { MemberOptions, MemberSettings } from './member-options.js'
-import { transportLog } from './member-watch.js'
 
 /** Creates the peer port. `members` supplies the member list that joining members request. */
 export function peerPortOf(options: MemberOptions, clock: Clock, members: () => object | null = () => null): PeerPort {

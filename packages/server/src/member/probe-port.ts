@@ -1,5 +1,5 @@
 /** Serves health probes on the client listeners while the member is verifying or repairing its storage, or waiting for disk space. */
-import { freeDiskBytes } from '@balsa/host/internal'
+import { exportHealth, freeDiskBytes } from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'
 import type { StorageHealth } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS } from '@balsa/service/internal'
@@ -9,7 +9,6 @@ import { createHttpServer } from '../listener/http.js'
 import { GrpcCode } from '../transport/grpc/status.js'
 import type { HttpFront } from '../transport/http-front.js'
 import type { MemberSettings } from './member-options.js'
-import { exportHealth } from './member-watch.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 
 /** The metrics that are already known before the member serves. The others are omitted, because a zero would mislead. */

@@ -1,7 +1,6 @@
 /** Options for a start that has to wait, for example for peers or disk space. The member responds to health probes meanwhile. */
 import type { Clock } from '@balsa/raft'
-import type { StorageHealth } from '@balsa/raft/internal'
-import { errorFields } from '../base/logger.js'
+import { errorFields, type StorageHealth } from '@balsa/raft/internal'
 import type { ClientPort } from '../listener/client-port.js'
 import { hasClientPort, type MemberSettings } from './member-options.js'
 

@@ -1,8 +1,7 @@
 import { type AdminAnswer, type Principal, ROOT } from '@balsa/machine/internal'
 import { asMemberId, type BalsaError, ManualClock, type ReplicaStatus } from '@balsa/raft'
-import { ZERO_INDEX } from '@balsa/raft/internal'
+import { SILENT_LOGGER, ZERO_INDEX } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
-import { SILENT_LOGGER } from '../ports/logger.js'
 import { DirectStore } from '../store/direct-store.test-support.js'
 import { AdminRouter } from './admin-router.js'
 

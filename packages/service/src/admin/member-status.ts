@@ -89,16 +89,3 @@ export function statusJson(
     peers: replica.peers.map((peer) => ({ ...peer, id: formatId(peer.id) })),
   }
 }
-
-/** Replaces the member ids in a message, decimal or hexadecimal, with the members' names. */
-export const withNames = ({ members }: Configuration, text: string): string =>
-  members.reduce(
-    (result, { id, name }) =>
-      name === ''
-        ? result
-        : result
-            .replaceAll(`${name} (${formatId(id)})`, name)
-            .replaceAll(String(id), name)
-            .replaceAll(formatId(id), name),
-    text,
-  )

@@ -7,7 +7,7 @@
  */
 import type { AdminAnswer, HashMark } from '@balsa/machine/internal'
 import { BalsaError, type Clock, formatId, type MemberId, type Random, type Timer } from '@balsa/raft'
-import type { Logger } from '../ports/logger.js'
+import type { Logger } from '@balsa/raft/internal'
 
 export interface OtherMember {
   readonly id: MemberId

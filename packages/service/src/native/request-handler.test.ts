@@ -9,12 +9,11 @@ import {
   type WriteRequest,
 } from '@balsa/machine/internal'
 import { asMemberId, BalsaError, ManualClock, type ReadOptions, type ReplicaStatus } from '@balsa/raft'
-import { ZERO_INDEX } from '@balsa/raft/internal'
+import { SILENT_LOGGER, ZERO_INDEX } from '@balsa/raft/internal'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { DEFAULT_REQUEST_LIMITS } from '../store/request-limits.js'
 import { MemberRequests, type MemberRequestsOptions, RELAY } from './request-handler.js'
 import { DirectStore } from '../store/direct-store.test-support.js'
-import { SILENT_LOGGER } from '../ports/logger.js'
 import type { MemberAnswer, MemberRequest } from './handler.js'
 import { Redirects } from './redirects.js'
 import { AdminRouter } from '../admin/admin-router.js'

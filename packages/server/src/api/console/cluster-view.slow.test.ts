@@ -1,7 +1,6 @@
 import type { AdminAnswer } from '@balsa/machine/internal'
-import { BalsaError, ManualClock } from '@balsa/raft'
+import { BalsaError, formatId, ManualClock } from '@balsa/raft'
 import { afterEach, describe, expect, it } from 'vitest'
-import { formatId } from '../../base/ids.js'
 import { eventually, MemberCluster } from '../../member/member-cluster.test-support.js'
 import { type ClusterReport, ClusterView } from './cluster-view.js'
 

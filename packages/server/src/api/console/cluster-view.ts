@@ -4,10 +4,9 @@
  */
 import type { AlarmDetail, AlarmKind, MemberDetail, MembershipRole, MemberStatus, MemberSummary, MembersView } from '@balsa/kv'
 import type { AdminAnswer, AdminRequest, KvStats } from '@balsa/machine/internal'
-import { asMemberId, BalsaError, type Clock, type MemberId } from '@balsa/raft'
+import { asMemberId, BalsaError, type Clock, formatId, type MemberId } from '@balsa/raft'
 import type { Readiness } from '@balsa/service'
 import { allAlarms, type Divergence, type PeerClient, type RoutedCallOptions } from '@balsa/service/internal'
-import { formatId } from '../../base/ids.js'
 
 /** The status that a member reports about itself. */
 export type ReportedStatus = Omit<MemberStatus, 'clusterId' | 'memberId' | 'leaderId' | 'leaderAddress' | 'members' | 'name'> & {

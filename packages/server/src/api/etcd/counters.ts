@@ -1,7 +1,7 @@
 /** etcd counters that have no counterpart among Balsa's own metrics. */
+import { metricHeader } from '@balsa/host/internal'
 import type { OperationOutcome } from '@balsa/machine/internal'
 import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { metricHeader } from '../../base/metrics/registry.js'
 
 /** A read that takes longer counts as slow. etcd repeats a ReadIndex request after this time. */
 const SLOW_READ_MS = 500

@@ -18,11 +18,11 @@ import {
   type PutRequestInit,
 } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
+import { SILENT_LOGGER } from '@balsa/raft/internal'
 import { DEFAULT_REQUEST_LIMITS, GuardedStore } from '@balsa/service/internal'
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createHttpServer } from '../../listener/http.js'
-import { SILENT_LOGGER } from '../../base/logger.js'
 import { createMemberMetrics } from '../../base/metrics/member-metrics.js'
 import { ETCD_ERRORS } from './errors.js'
 import { EtcdFront } from './front.js'

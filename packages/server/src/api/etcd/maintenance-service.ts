@@ -1,3 +1,4 @@
+import { writeBackup } from '@balsa/host/internal'
 import type { AlarmKind } from '@balsa/kv'
 import { type KeyEntry, type KvStats, PLAIN_RANGE } from '@balsa/machine/internal'
 import {
@@ -29,7 +30,6 @@ import type { EtcdMember } from './member.js'
 import { PairsHash } from './pairs-hash.js'
 import { resultOf } from './range.js'
 import { ETCD_API_VERSION } from './version.js'
-import { writeBackup } from '../../base/backup-file.js'
 
 /** Sent in a trailer, which etcd's own clients ignore. It is printable ASCII, so it needs no percent-encoding. */
 const DEFRAGMENT_HINT = 'the member is unchanged; free disk space (enlarge the disk, or delete keys and compact), then run this again'

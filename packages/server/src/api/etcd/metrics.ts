@@ -1,10 +1,10 @@
 /** The inputs of the metrics that etcd's dashboards and alerts use. `/metrics` lists these metrics after Balsa's own. */
 import { readdirSync, statSync } from 'node:fs'
+import { formatValue, metricHeader } from '@balsa/host/internal'
 import type { MemberStatus } from '@balsa/kv'
 import type { BackendDisk, KvStats } from '@balsa/machine/internal'
 import { toPublicId } from '@balsa/raft/internal'
 import type { MemberMetrics } from '../../base/metrics/member-metrics.js'
-import { formatValue, metricHeader } from '../../base/metrics/registry.js'
 import { ETCD_API_VERSION } from './version.js'
 
 export interface EtcdFigures {

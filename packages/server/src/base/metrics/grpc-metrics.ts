@@ -1,5 +1,5 @@
 /** gRPC metrics with the names and labels of gRPC for Go, which etcd's alerts and dashboard use. */
-import { Histogram, metricHeader } from './registry.js'
+import { Histogram, metricHeader } from '@balsa/host/internal'
 
 /** Status names, indexed by code. */
 const CODES = `OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ResourceExhausted

@@ -1,7 +1,8 @@
-import { SeededRandom } from '@balsa/raft'
+import { formatId, SeededRandom } from '@balsa/raft'
 import fc from 'fast-check'
+import { drawId } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
-import { clusterIdOf, drawId, formatId, memberIdOf } from './ids.js'
+import { clusterIdOf, memberIdOf } from './ids.js'
 
 const initialMember = (name: string, port: number) => ({ name, address: `127.0.0.1:${port}` })
 

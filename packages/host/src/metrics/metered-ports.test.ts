@@ -11,14 +11,14 @@ import {
 } from '@balsa/raft'
 import { MESSAGE_TYPES } from '@balsa/raft/internal'
 import { describe, expect, it, vi } from 'vitest'
-import { createMemberMetrics } from './member-metrics.js'
+import { replicaSeries } from './replica-series.js'
 import { MeteredFileSystem, meteredStateMachine, MeteredTransport } from './metered-ports.js'
 
 const PEER = asMemberId(2)
 
 describe('MeteredTransport', () => {
   it('counts messages and bytes by type and lane, and passes everything on unchanged', async () => {
-    const metrics = createMemberMetrics()
+    const metrics = replicaSeries()
     let handlers: TransportHandlers | null = null
     const inner: Transport = {
       start: async (given) => {
@@ -51,7 +51,7 @@ describe('MeteredTransport', () => {
 
 describe('MeteredFileSystem', () => {
   it('counts written bytes, and times only successful syncs', async () => {
-    const metrics = createMemberMetrics()
+    const metrics = replicaSeries()
     const clock = new ManualClock()
     let fail = false
     const file: FileHandle = {
@@ -106,7 +106,8 @@ describe('meteredStateMachine', () => {
   })
 
   it('times synchronous and asynchronous batches, and passes their results on unchanged', async () => {
-    const metrics = createMemberMetrics()
+    const series = replicaSeries()
+    const metrics = { ...series, reads: series.registry.counter('balsa_reads_total', 'Reads.') }
     const clock = new ManualClock()
     const atOnce = meteredStateMachine(
       machine((commands) => commands.map(() => 'a')),

@@ -1,19 +1,13 @@
-/** Logging and metrics for a member that is not a store. It reuses the store's messages and series for Raft, peers and the disk. */
-import { freeDiskBytes } from '@balsa/host/internal'
+/** Logging and metrics for a member that is not a store. Its messages and series are also the store's. */
 import type { Clock, Replica } from '@balsa/raft'
-import { APPLY_LOOP, CONNECTED, type Meters, type StorageHealth } from '@balsa/raft/internal'
-import type { Logger } from '../base/logger.js'
-import { collectConsensus } from '../base/metrics/collect.js'
-import { createMemberMetrics } from '../base/metrics/member-metrics.js'
+import { APPLY_LOOP, CONNECTED, type Logger, type Meters, type StorageHealth } from '@balsa/raft/internal'
+import { collectConsensus, replicaSeries } from './replica-series.js'
+import { freeDiskBytes } from '../fs/disk-space.js'
 import { exportHealth, metersOf, watchReplica } from './member-watch.js'
-
-/** The series that apply to a member without a store. The others would always be zero. */
-const SERIES =
-  /^(?:# \w+ )?balsa_(?:role|members|has_leader|term|(?:commit|applied|snapshot)_index|commit_duration|apply_batch|applied_commands|log_|follower_lag|elections|pre_votes|leader_changes|automatic_transfers|peer|disk_|corruptions|repairs|snapshots_).*\n/gm
 
 export class ReplicaMetrics {
   readonly meters: Meters
-  readonly #metrics = createMemberMetrics()
+  readonly #metrics = replicaSeries()
   #collect = (): void => undefined
 
   constructor(clock: Clock, health: StorageHealth, directory: string) {
@@ -45,6 +39,6 @@ export class ReplicaMetrics {
   readonly committed = (durationMs: number): void => this.#metrics.commitLatency.observe(durationMs / 1000)
 
   render(): string {
-    return this.#metrics.registry.render().match(SERIES)?.join('') ?? ''
+    return this.#metrics.registry.render()
   }
 }

@@ -14,20 +14,12 @@ import type {
 } from '@balsa/raft'
 import { MESSAGE_TYPES, replicaMessageType } from '@balsa/raft/internal'
 import type { LateHeartbeats } from './late-heartbeats.js'
-import { type MemberMetrics, type MessageTypeName } from './member-metrics.js'
+import type { Counter } from './registry.js'
+import type { MessageTypeName, ReplicaSeries } from './replica-series.js'
 
 export type PortMetrics = Pick<
-  MemberMetrics,
-  | 'messagesSent'
-  | 'peers'
-  | 'bytesSent'
-  | 'messagesReceived'
-  | 'bytesReceived'
-  | 'syncDuration'
-  | 'writtenBytes'
-  | 'applyLatency'
-  | 'appliedCommands'
-  | 'reads'
+  ReplicaSeries,
+  'messagesSent' | 'peers' | 'bytesSent' | 'messagesReceived' | 'bytesReceived' | 'syncDuration' | 'writtenBytes'
 >
 
 /** The first byte of a message is its type. */
@@ -205,7 +197,7 @@ export class MeteredFileSystem implements FileSystem {
 export function meteredStateMachine<Result, Query, Answer>(
   inner: StateMachine<Result, Query, Answer>,
   clock: Clock,
-  metrics: PortMetrics,
+  metrics: Pick<ReplicaSeries, 'applyLatency' | 'appliedCommands'> & { readonly reads: Counter },
   readsIn: (query: Query, answer: Answer) => number | boolean,
 ): StateMachine<Result, Query, Answer> {
   const observe = (commands: number, startMs: number): void => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { parseExposition, sampleOf } from './exposition.test-support.js'
+import { parseExposition, sampleOf } from 'exposition'
 import { exponentialBounds, Registry } from './registry.js'
 
 describe('Registry', () => {

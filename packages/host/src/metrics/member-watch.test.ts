@@ -1,10 +1,8 @@
 import { asMemberId, type EventOf, foundingConfiguration, type ReplicaEventType } from '@balsa/raft'
-import { CONNECTED } from '@balsa/raft/internal'
-import { withNames } from '@balsa/service/internal'
+import { CONNECTED, SILENT_LOGGER, withNames } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
-import { SILENT_LOGGER } from '../base/logger.js'
 import { transportLog, watchReplica } from './member-watch.js'
-import { createMemberMetrics } from '../base/metrics/member-metrics.js'
+import { replicaSeries } from './replica-series.js'
 
 const id = asMemberId(0xabc)
 
@@ -31,7 +29,7 @@ describe('watchReplica', () => {
   it('logs repeated failed elections once, but counts them all', () => {
     const { replica, tell } = fakeReplica()
     const logged: object[] = []
-    const metrics = createMemberMetrics()
+    const metrics = replicaSeries()
     watchReplica(replica, metrics, { ...SILENT_LOGGER, info: (fields) => void logged.push(fields) })
     const failed = { type: 'role', role: 'preCandidate', term: 3, leaderId: null, reason: 'the election did not end in time' }
     for (let time = 0; time < 100; time++) tell(failed)
@@ -44,7 +42,7 @@ describe('watchReplica', () => {
   it('logs why a slow leader transfers its leadership, and counts the outcomes', () => {
     const { replica, tell } = fakeReplica()
     const logged: object[] = []
-    const metrics = createMemberMetrics()
+    const metrics = replicaSeries()
     watchReplica(replica, metrics, { ...SILENT_LOGGER, warn: (fields, message) => void logged.push({ ...fields, message }) })
     for (const outcome of ['begun', 'done', 'begun', 'failed'] as const) {
       const reason = 'writes to the log take 150 ms'

@@ -1,12 +1,9 @@
-import type { TransportEvent } from '@balsa/host/internal'
-import type { Clock, MemberId, Replica } from '@balsa/raft'
-import { CONNECTED, type Meters, type RepairMethod, type StorageHealth } from '@balsa/raft/internal'
-import { withNames } from '@balsa/service/internal'
-import { formatId } from '../base/ids.js'
-import { errorFields, type Logger } from '../base/logger.js'
-import type { MemberMetrics } from '../base/metrics/member-metrics.js'
-import type { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
-import { MeteredFileSystem, MeteredTransport } from '../base/metrics/metered-ports.js'
+import { type Clock, formatId, type MemberId, type Replica } from '@balsa/raft'
+import { CONNECTED, errorFields, type Logger, type Meters, type RepairMethod, type StorageHealth, withNames } from '@balsa/raft/internal'
+import type { ReplicaSeries } from './replica-series.js'
+import type { TransportEvent } from '../net/peer-context.js'
+import type { LateHeartbeats } from './late-heartbeats.js'
+import { MeteredFileSystem, MeteredTransport } from './metered-ports.js'
 
 const TRANSFER_TEXTS = {
   begun: 'transferring leadership to a member that would be a better leader',
@@ -17,7 +14,7 @@ const TRANSFER_TEXTS = {
 type Watched = Pick<Replica, 'on' | 'status' | 'id' | typeof CONNECTED> & Partial<Pick<Replica, 'onStall' | 'onSnapshotFailure'>>
 
 /** Counts and logs the replica's events. */
-export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): void {
+export function watchReplica(replica: Watched, metrics: ReplicaSeries, logger: Logger): void {
   let lastLeader: MemberId | null = null
   let lastLogged = ''
   replica.on('role', ({ role, term, leaderId, reason }) => {
@@ -121,13 +118,13 @@ function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'di
   }
 }
 
-export const metersOf = (metrics: MemberMetrics, clock: Clock, lateHeartbeats?: LateHeartbeats): Meters => ({
+export const metersOf = (metrics: ReplicaSeries, clock: Clock, lateHeartbeats?: LateHeartbeats): Meters => ({
   fileSystem: (inner) => new MeteredFileSystem(inner, clock, metrics),
   transport: (inner) => new MeteredTransport(inner, metrics, lateHeartbeats),
 })
 
 /** Copies the storage health counts into the metrics at each scrape. The counts persist when the metrics are recreated. */
-export function exportHealth(health: StorageHealth, metrics: MemberMetrics): void {
+export function exportHealth(health: StorageHealth, metrics: ReplicaSeries): void {
   const copy = (): void => {
     const { corruptions, repairs, diskFull } = health.status
     metrics.corruptions.increment({}, corruptions - metrics.corruptions.get({}))
