@@ -17,8 +17,9 @@ import { asMemberId, type MemberId } from '../../base/types.js'
 import type { Survey, SurveyReport } from '../../core/handover.js'
 import { isQuorum, isVoter } from '../../core/quorum.js'
 import { TIMEOUTS } from '../../core/timers.js'
+import type { Lane } from '../../ports/transport.js'
 import type { ConsensusCore, PeerProgress } from '../consensus-core.js'
-import { MAX_CONTROL_BYTES, type PeerCalls } from '../peers/peer-calls.js'
+import { onLane, type PeerCalls } from '../peers/peer-calls.js'
 import type { CopySpace } from '../snapshots/copy-space.js'
 
 const PING = 'balsa.raft.ping'
@@ -26,8 +27,15 @@ export const REACH = 'balsa.raft.reach'
 const REACH_LARGE = 'balsa.raft.reachLarge'
 const BLOCKED = 'balsa.raft.blocked'
 const EMPTY = new Uint8Array(0)
+
+interface Ping {
+  readonly request: Uint8Array
+  readonly lane: Lane
+}
+
+const SMALL: Ping = { request: EMPTY, lane: 'control' }
 /** Exceeds a jumbo frame, and takes the connection of the entries. */
-const LARGE = new Uint8Array(MAX_CONTROL_BYTES)
+const LARGE: Ping = { request: new Uint8Array(16 * 1024), lane: 'append' }
 
 const FAULT =
   'heartbeats reach the other members, but larger messages do not: check the MTU, firewall and bandwidth of the network of this member'
@@ -73,10 +81,9 @@ export class LinkSurvey {
     this.#member = member
     this.#timeoutMs = electionTimeoutMs
     const { calls, taker } = member
-    const report = async (ids: readonly MemberId[], ping: Uint8Array) =>
-      encodeReport(await this.#ping(ids, ping), taker.copySpace.usableBytes)
+    const report = async (ids: readonly MemberId[], ping: Ping) => encodeReport(await this.#ping(ids, ping), taker.copySpace.usableBytes)
     calls.handle(PING, () => EMPTY)
-    calls.handle(REACH, () => report(this.#memberIds, EMPTY))
+    calls.handle(REACH, () => report(this.#memberIds, SMALL))
     calls.handle(REACH_LARGE, (_request, from) => report(this.#otherVoters(from), LARGE))
     calls.handle(BLOCKED, (_request, from) => {
       this.#reporters.add(from)
@@ -167,7 +174,8 @@ export class LinkSurvey {
 
   async #reaches({ id, state, nextIndex, matchIndex, lastContactMs }: PeerProgress): Promise<boolean> {
     const { core, calls } = this.#member
-    if (await calls.call(id, PING, LARGE, { timeoutMs: TIMEOUTS.ownLargePing * this.#timeoutMs }).then(() => true, isRefusal)) return true
+    const options = onLane(LARGE.lane, { timeoutMs: TIMEOUTS.ownLargePing * this.#timeoutMs })
+    if (await calls.call(id, PING, LARGE.request, options).then(() => true, isRefusal)) return true
     // The ping may only have queued behind entries or chunks. The core's judgement of the peer then stands.
     const wasReceiving = state !== 'replicate' || nextIndex > matchIndex + 1
     const hasResponded = core.peers().some((peer) => peer.id === id && peer.lastContactMs > lastContactMs)
@@ -177,14 +185,14 @@ export class LinkSurvey {
   /** Leaves out the leader, because a lost ping would hold up this member's acknowledgements. */
   async #retest(leaderId: MemberId): Promise<void> {
     const ids = this.#otherVoters(leaderId)
-    const [small, large] = await Promise.all([this.#ping(ids, EMPTY), this.#ping(ids, LARGE)])
+    const [small, large] = await Promise.all([this.#ping(ids, SMALL), this.#ping(ids, LARGE)])
     const { configuration, id: own } = this.#member.core
     this.#hasFault = large.length < small.length && !isQuorum(configuration, (id) => id === own || large.includes(id))
   }
 
   /** Returns the members that have responded. */
-  async #ping(ids: readonly MemberId[], request: Uint8Array): Promise<readonly MemberId[]> {
-    const options = { timeoutMs: TIMEOUTS.silent * this.#timeoutMs }
+  async #ping(ids: readonly MemberId[], { request, lane }: Ping): Promise<readonly MemberId[]> {
+    const options = onLane(lane, { timeoutMs: TIMEOUTS.silent * this.#timeoutMs })
     const pings = await Promise.allSettled(ids.map((id) => this.#member.calls.call(id, PING, request, options)))
     return ids.filter((_, at) => pings[at]?.status === 'fulfilled')
   }

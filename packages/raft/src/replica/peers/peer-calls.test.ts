@@ -3,7 +3,7 @@ import { BalsaError } from '../../base/errors.js'
 import { MESSAGE_TYPES } from '../../wire/message-codec.js'
 import { replicaMessageType } from '../../wire/replica-messages.js'
 import { forwardingCluster } from '../forwarding/forwarding.test-support.js'
-import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER, MAX_CONTROL_BYTES, termBound } from './peer-calls.js'
+import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER, MAX_CONTROL_BYTES, onLane, termBound } from './peer-calls.js'
 import { bytesOf, textOf } from '../word-list.test-support.js'
 
 async function setUp() {
@@ -56,7 +56,7 @@ describe('the lane of a call', () => {
   /** `lanesOf` has the leader call a follower, which sends the request back. */
   async function withEcho() {
     const { cluster, leader, origin } = await forwardingCluster({ snapshots: { maxLogBytes: -1, trailingEntries: 0 } })
-    const lanesOf = async (bytes: number) => {
+    const lanesOf = async (bytes: number, options = {}) => {
       const lanes: Record<string, string> = {}
       const removeFilter = cluster.network.addFilter(({ lane, message }) => {
         const type = replicaMessageType(message)
@@ -64,7 +64,7 @@ describe('the lane of a call', () => {
         return true
       })
       using _handler = cluster.member(origin.id).replica.handlePeerCalls('echo', (request) => request)
-      await cluster.run(leader.replica.callPeer(origin.id, 'echo', new Uint8Array(bytes)))
+      await cluster.run(leader.replica.callPeer(origin.id, 'echo', new Uint8Array(bytes), options))
       removeFilter()
       return lanes
     }
@@ -77,9 +77,10 @@ describe('the lane of a call', () => {
     expect(await lanesOf(MAX_CONTROL_BYTES + 1)).toEqual({ call: 'snapshot', callResponse: 'snapshot' })
   })
 
-  it("is that of the entries for the link check's large ping", async () => {
+  it('is the one that the link check names', async () => {
     const { lanesOf } = await withEcho()
-    expect(await lanesOf(MAX_CONTROL_BYTES)).toMatchObject({ call: 'append' })
+    expect(await lanesOf(MAX_CONTROL_BYTES, onLane('append', {}))).toMatchObject({ call: 'append' })
+    expect(await lanesOf(MAX_CONTROL_BYTES)).toMatchObject({ call: 'snapshot' })
   })
 
   it('is that of the entries while the callee receives a snapshot', async () => {
