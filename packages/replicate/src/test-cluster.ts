@@ -24,8 +24,7 @@ export interface ReplicatedTestOptions<State, Defined>
 }
 
 /** Options of `testCluster` for a state machine with real files. */
-export interface DiskTestOptions<Result, Query, Answer>
-  extends Omit<TestClusterOptions<Result, Query, Answer>, 'machine' | 'fingerprint' | 'exactlyOnce'> {
+export interface DiskTestOptions<Result, Query, Answer> extends Omit<TestClusterOptions<Result, Query, Answer>, 'machine' | 'fingerprint'> {
   /** Opens the state each time a member starts. The directory is empty or holds what a crash has left, and must hold all of its files. */
   readonly open: (
     directory: string,
@@ -37,9 +36,9 @@ export interface DiskTestOptions<Result, Query, Answer>
 
 type MachineOptions = TestClusterOptions<unknown, unknown, unknown>
 
-function openMachines(options: MachineOptions | DiskTestOptions<unknown, unknown, unknown>): Promise<AnyCluster> {
-  if (!isObject(options) || !('open' in options))
-    return TestCluster.open(options?.exactlyOnce === true ? { ...options, exactlyOnce: valueCodec() } : options)
+function openMachines(given: MachineOptions | DiskTestOptions<unknown, unknown, unknown>): Promise<AnyCluster> {
+  const options = given?.exactlyOnce === true ? { ...given, exactlyOnce: valueCodec() } : given
+  if (!isObject(options) || !('open' in options)) return TestCluster.open(options)
   if ('machine' in options) throw new BalsaError('INVALID', 'testCluster: pass either machine or open')
   const { open, ...rest } = options
   const hosted: object = { ...rest, [MACHINE_HOST]: new MemberFiles(open) }

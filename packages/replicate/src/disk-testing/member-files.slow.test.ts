@@ -44,6 +44,31 @@ it.each([1, 2, 3, 4])('a machine on real files survives crashes, a wipe and a ne
   for (const { closes, directory } of opened) expect([closes, existsSync(directory)]).toEqual([1, false])
 })
 
+it.each([1, 2, 3, 4, 5, 6])('with exactlyOnce, each command takes effect once through crashes and a wipe (seed %i)', async (seed) => {
+  const fingerprint = (machine: { query(query: 'sum'): number }): string => String(machine.query('sum'))
+  const cluster = await testCluster({ seed, open: (directory) => new FileSum(directory), fingerprint, snapshots, exactlyOnce: true })
+  onTestFinished(() => cluster.close())
+  const sums: number[] = []
+  for (let round = 0; round < 8; round++) {
+    const leader = await cluster.leader()
+    const member = cluster.members.find((id) => id !== leader) ?? 0
+    // The caller's member hears nothing more, so it proposes the committed commands again.
+    cluster.cut(leader, member)
+    const calls = Promise.all([1, 2, 3].map(() => cluster.propose(Uint8Array.of(1), { member })))
+    await cluster.advance(100)
+    cluster.crash(leader)
+    cluster.restart(leader)
+    cluster.heal()
+    sums.push(...(await calls))
+    if (round === 3) await cluster.wipe(member)
+    if (round === 5) for (const id of cluster.members) cluster.crash(id)
+    if (round === 5) for (const id of cluster.members) cluster.restart(id)
+    await cluster.converge()
+  }
+  expect(sums.sort((a, b) => a - b)).toEqual(Array.from({ length: 24 }, (_, at) => at + 1))
+  expect(cluster.members.map((member) => cluster.query(member, 'sum'))).toEqual([24, 24, 24])
+})
+
 it('real I/O does not change the run of a seed', async () => {
   const [first, second] = await Promise.all([exercise(9), exercise(9)])
   expect(first.trace).toEqual(second.trace)
@@ -65,7 +90,6 @@ it.each([
   [{ machine: () => null }, /either machine or open/],
   [{ open: () => ({}) }, /must return a DiskStateMachine/],
   [{ open: () => Promise.reject(new Error('no such table')) }, /no such table/],
-  [{ exactlyOnce: true }, /exactlyOnce does not support/],
 ])('refuses %o', async (options, message) => {
   await expect(testCluster({ open: (directory) => new FileSum(directory), ...(options as object) })).rejects.toThrow(message)
 })

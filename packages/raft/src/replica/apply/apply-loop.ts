@@ -7,7 +7,7 @@ import type { Entry, LogIndex, SnapshotMeta, Term } from '../../base/types.js'
 import { copyOfBatch } from '../command-copies.js'
 import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
 import type { ConsensusCore } from '../consensus-core.js'
-import { DiskMachine, refuseReference } from './disk-machine.js'
+import { isOnDisk, refuseReference } from './disk-machine.js'
 import { machineFailure } from './machine-failure.js'
 import type { ProposalTable } from '../calls/proposals.js'
 
@@ -146,7 +146,7 @@ export class ApplyLoop<Result> {
     this.#position = options.start
     this.#startIndex = options.start.index
     this.#commitIndex = options.start.index
-    this.#ceiling = options.machine instanceof DiskMachine ? () => options.durableEnd?.index ?? 0 : () => Infinity
+    this.#ceiling = isOnDisk(options.machine) ? () => options.durableEnd?.index ?? 0 : () => Infinity
   }
 
   get appliedIndex(): LogIndex {
@@ -469,7 +469,7 @@ export async function restoreMachine(
     }
   }
   try {
-    await (machine instanceof DiskMachine ? machine.restore(checked(), meta?.index) : machine.restore(checked()))
+    await (isOnDisk(machine) ? machine.restore(checked(), meta?.index) : machine.restore(checked()))
   } catch (error) {
     // A storage error is the root cause, so prefer it to the state machine's.
     throw broken instanceof BalsaError ? broken : machineFailure('restore', error)

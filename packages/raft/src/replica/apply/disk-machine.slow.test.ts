@@ -1,53 +1,13 @@
 /** Tests replicas whose state machine stores its words and its index in `apply`, on the same simulated disk as the log. */
 import { holdSyncs } from 'virtual-cluster'
 import { describe, expect, it, vi } from 'vitest'
-import { readFile, replaceFile } from '../../log/replace-file.js'
-import type { AppliedCommand, DiskState } from '../../ports/state-machine.js'
+import { replaceFile } from '../../log/replace-file.js'
+import type { DiskState } from '../../ports/state-machine.js'
 import { MemoryFileSystem } from '../../testing/memory/memory-file-system.js'
 import { SeededRandom } from '../../testing/memory/seeded-random.js'
+import { DiskWordList, FILE, type Syncs } from '../disk-word-list.test-support.js'
 import { type TestMember, TestReplicas } from '../replicas.test-support.js'
-import { bytesOf, textOf, WordList } from '../word-list.test-support.js'
-
-type Syncs = 'in apply' | 'in flush'
-const FILE = '/state/words'
-
-class DiskWordList extends WordList {
-  readonly durable: DiskState
-  readonly #fileSystem: MemoryFileSystem
-  readonly #syncs: Syncs
-  #index: number
-
-  constructor(fileSystem: MemoryFileSystem, syncs: Syncs, [index, ...stored]: readonly string[]) {
-    super()
-    this.#fileSystem = fileSystem
-    this.#syncs = syncs
-    this.#index = Number(index)
-    this.words = stored
-    this.durable = { appliedIndex: this.#index, flush: () => this.#save() }
-  }
-
-  static async open(fileSystem: MemoryFileSystem, syncs: Syncs): Promise<DiskWordList> {
-    await fileSystem.makeDirectory('/state')
-    const text = (await fileSystem.exists(FILE)) ? textOf(await readFile(fileSystem, FILE)) : '0'
-    return new DiskWordList(fileSystem, syncs, text.split(' '))
-  }
-
-  override async apply(batch: readonly AppliedCommand[]): Promise<readonly number[]> {
-    const results = await super.apply(batch)
-    this.#index = batch.at(-1)?.index ?? 0
-    if (this.#syncs === 'in apply') await this.#save()
-    return results
-  }
-
-  override async restore(chunks: AsyncIterable<Uint8Array>, index = 0): Promise<void> {
-    await super.restore(chunks)
-    this.#index = index
-  }
-
-  #save(): Promise<void> {
-    return replaceFile(this.#fileSystem, '/state', 'words', bytesOf([this.#index, ...this.words].join(' ')))
-  }
-}
+import { bytesOf } from '../word-list.test-support.js'
 
 const words = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, at) => `w${from + at}`)
 const durableOf = ({ machine }: TestMember): DiskState => (machine as DiskWordList).durable

@@ -4,9 +4,10 @@
  *
  * A snapshot holds either the machine's own chunks, unchanged, or this reference to its files:
  *
- *   0xff "BALSADR1"
+ *   0xff "BALSADR1" | the headers that a whole snapshot would have before the machine's chunks
  *
- * A reference lies below a command that the machine has flushed. An intact state is therefore ahead of it, and never restores it.
+ * A reference lies below a command that the machine has flushed. An intact state is therefore ahead of it, and never restores it. The
+ * headers already include that command.
  */
 import { BalsaError } from '../../base/errors.js'
 import type { AppliedCommand, DiskStateMachine, DurableState, StateMachine } from '../../ports/state-machine.js'
@@ -14,7 +15,7 @@ import { type LogIndex, ZERO_INDEX } from '../../base/types.js'
 import { machineFailure } from './machine-failure.js'
 import { hasTag, sessionTag } from '../sessions/session-format.js'
 
-const REFERENCE = sessionTag('BALSADR1')
+export const REFERENCE = sessionTag('BALSADR1')
 
 export type AnyStateMachine<Result = unknown, Query = unknown, Answer = unknown> =
   | StateMachine<Result, Query, Answer>
@@ -52,12 +53,17 @@ export function refuseReference(machine: StateMachine, firstChunk: Uint8Array): 
   throw new BalsaError('CORRUPT', `the state ends at index ${machine.durable.appliedIndex}, before the start of the log: ${cause}`)
 }
 
+/** Whether this is a `DiskMachine`, or a wrapper that shares its `durable`. */
+export const isOnDisk = (machine: StateMachine): machine is DiskMachine<unknown, unknown, unknown> =>
+  'storesInApply' in (machine.durable ?? {})
+
 export class DiskMachine<Result, Query, Answer> implements StateMachine<Result, Query, Answer> {
   readonly #inner: DiskStateMachine<Result, Query, Answer>
   /** The pending or failed flush. `apply` and `restore` wait for it. */
   #flushing: Promise<void> | null = null
 
   readonly durable = {
+    storesInApply: true,
     /** The index that the machine has stored. Entries without a command do not advance it. */
     appliedIndex: 0,
     /** The size of the last snapshot. The size matters only while a peer catches up, which starts with a snapshot. */

@@ -4,7 +4,8 @@ import type { Storage } from '../../log/storage.js'
 import type { StateMachine } from '../../ports/state-machine.js'
 import { asIndex, EntryType } from '../../base/types.js'
 import { type LogPosition, restoreMachine, START } from './apply-loop.js'
-import { DiskMachine } from './disk-machine.js'
+import { resumeOnDisk } from './disk-headers.js'
+import { isOnDisk } from './disk-machine.js'
 
 const READ_BYTES = 64 * 1024
 
@@ -20,7 +21,7 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
   const stored = machine.durable?.appliedIndex ?? 0
   const below = snapshot ?? START
   // A DiskMachine stores only the indexes of commands, and a snapshot often ends with a membership change or a new leader's entry.
-  const held = machine instanceof DiskMachine && (await lacksNoCommand(storage, stored, below.index)) ? below.index : stored
+  const held = isOnDisk(machine) && (await lacksNoCommand(storage, stored, below.index)) ? below.index : stored
   if (held > lastIndex) throw aheadOfLog(held, lastIndex)
   // Report the log's end first: a restore ends with a flush, which waits for that report.
   machine.durable?.logDurable(lastIndex)
@@ -28,6 +29,7 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
     await restoreMachine(machine, storage, snapshot, () => false)
     return { index: below.index, term: below.term, timeMs: below.timeMs }
   }
+  if (isOnDisk(machine)) await resumeOnDisk(machine, storage, asIndex(held))
   if (held === below.index) return { index: below.index, term: below.term, timeMs: below.timeMs }
   const index = asIndex(held)
   const [entry] = await storage.readEntries(index, index, 1)

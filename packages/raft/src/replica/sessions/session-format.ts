@@ -34,14 +34,19 @@ const writer = new ByteWriter()
 export function encodeSessionCommand(tag: Uint8Array, { session, sequence, floor, sinceIndex, command }: SessionCommand): Uint8Array {
   writer.reset()
   writer.raw(tag)
-  for (const field of [session, sequence, floor, sinceIndex]) writer.varint(field)
+  writer.varint(session)
+  writer.varint(sequence)
+  writer.varint(floor)
+  writer.varint(sinceIndex)
   writer.raw(command)
   return writer.detach()
 }
 
 export function decodeSessionCommand(tag: Uint8Array, bytes: Uint8Array): SessionCommand | null {
   if (!hasTag(bytes, tag)) return null
-  const reader = new ByteReader(bytes.subarray(tag.length), 'session command')
+  const reader = new ByteReader(bytes, 'session command')
+  // This runs for every command, and a view without the tag would cost more.
+  while (reader.offset < tag.length) reader.u8('tag')
   return {
     session: reader.varint('session'),
     sequence: reader.varint('sequence'),
@@ -59,26 +64,41 @@ export function snapshotHeader(tag: Uint8Array, table: Uint8Array): Uint8Array {
   return writer.detach()
 }
 
+/** Reads the start of a stream of chunks, wherever their boundaries are. */
+export class Lookahead {
+  readonly #chunks: AsyncIterator<Uint8Array>
+  readonly #head = new ByteWriter()
+
+  constructor(chunks: AsyncIterator<Uint8Array>) {
+    this.#chunks = chunks
+  }
+
+  /** Returns at least the first `length` bytes, unless the stream is shorter. */
+  async read(length: number): Promise<Uint8Array> {
+    while (this.#head.length < length) {
+      const next = await this.#chunks.next()
+      if (next.done === true) break
+      this.#head.raw(next.value)
+    }
+    return this.#head.view()
+  }
+
+  /** The stream from `offset` on, which must lie in what was read. */
+  async *from(offset: number): AsyncGenerator<Uint8Array> {
+    if (this.#head.length > offset) yield this.#head.view(offset)
+    yield* { [Symbol.asyncIterator]: () => this.#chunks }
+  }
+}
+
 /** Splits a snapshot into the session table and the state machine's part. The table is null if the snapshot lacks the tag. */
 export async function splitSnapshot(
   tag: Uint8Array,
   chunks: AsyncIterator<Uint8Array>,
 ): Promise<{ table: Uint8Array | null; rest: AsyncIterable<Uint8Array> }> {
-  const head = new ByteWriter()
-  async function readAtLeast(length: number): Promise<Uint8Array> {
-    while (head.length < length) {
-      const next = await chunks.next()
-      if (next.done === true) break
-      head.raw(next.value)
-    }
-    return head.view()
-  }
-  async function* from(offset: number): AsyncGenerator<Uint8Array> {
-    if (head.length > offset) yield head.view(offset)
-    yield* { [Symbol.asyncIterator]: () => chunks }
-  }
+  const ahead = new Lookahead(chunks)
   const start = tag.length + 4
-  if (!hasTag(await readAtLeast(start), tag)) return { table: null, rest: from(0) }
-  const end = start + new ByteReader(head.view(tag.length), 'session snapshot').u32('length')
-  return { table: (await readAtLeast(end)).subarray(start, end), rest: from(end) }
+  const head = await ahead.read(start)
+  if (!hasTag(head, tag)) return { table: null, rest: ahead.from(0) }
+  const end = start + new ByteReader(head.subarray(tag.length), 'session snapshot').u32('length')
+  return { table: (await ahead.read(end)).subarray(start, end), rest: ahead.from(end) }
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { bytesOf, WordList } from '../word-list.test-support.js'
 import { asIndex, asTerm } from '../../base/types.js'
+import { SeededRandom } from '../../testing/memory/seeded-random.js'
 import { encodeSessionCommand, EXACTLY_ONCE_TAG, type SessionCommand } from './session-format.js'
 import { SessionMachine } from './session-machine.js'
 import { MAX_SESSIONS, type ResultCodec } from './session-table.js'
@@ -32,6 +33,33 @@ describe('SessionMachine', () => {
       { result: 2 },
       'forgotten',
     ])
+  })
+
+  it('passes whole batches, and divides one only at a duplicate', async () => {
+    const { inner, apply } = setUp()
+    await apply({}, { sequence: 2 }, { session: 1 }, { sequence: 2 }, { sequence: 3 }, { sequence: 4 })
+    expect(inner.batches).toEqual([3, 2])
+  })
+
+  it('does not count the commands that a machine has left for the next batch', async () => {
+    const { inner, apply } = setUp()
+    const whole = inner.apply.bind(inner)
+    inner.apply = (batch) => whole(batch.slice(0, 1))
+    expect(await apply({}, { sequence: 2 })).toMatchObject([{ result: 1 }])
+    expect(await apply({ sequence: 2 })).toMatchObject([{ result: 2 }])
+  })
+
+  it.each([1, 2, 3])('decides the same whatever the batches, also while it evicts sessions (seed %i)', async (seed) => {
+    const random = new SeededRandom(seed)
+    const below = (limit: number): number => Math.floor(random.next() * limit)
+    const commands = Array.from({ length: 2000 }, (_, at) => {
+      const sequence = 5 + Math.floor(at / 50) + below(4)
+      return { session: below(MAX_SESSIONS + 8), sequence, floor: sequence - below(4), sinceIndex: Math.max(0, at - below(300)) }
+    })
+    const single = setUp()
+    const outcomes = []
+    for (const command of commands) outcomes.push(...(await single.apply(command)))
+    expect(await setUp().apply(...commands)).toEqual(outcomes)
   })
 
   it('never applies a duplicate after evicting its session, even when the session comes back', async () => {

@@ -1,7 +1,7 @@
 import { BalsaError, messageOf } from '../../base/errors.js'
 import { NumberMap } from '../../base/number-map.js'
 import type { Clock, Random } from '../../ports/clock.js'
-import { encodeSessionCommand } from './session-format.js'
+import { decodeSessionCommand, encodeSessionCommand, type SessionCommand } from './session-format.js'
 import type { Applied, SessionOutcome } from './session-table.js'
 import { newStreamId } from '../../wire/replica-messages.js'
 import { AttemptOrder } from '../calls/attempt-order.js'
@@ -18,13 +18,17 @@ interface Parts<Result> {
   /** Whether attempts start in call order. Needed if `propose` refuses a command that arrives before its predecessor. */
   readonly isOrdered?: boolean
   readonly propose: (command: Uint8Array, options: ProposeOptions) => Attempt<Result>
+  /** Looks elsewhere for a result that this member lacks. */
+  readonly findResult?: (session: number, sequence: number, applied: Applied<Result>) => Promise<Applied<Result>>
 }
 
 type Attempt<Result> = Promise<Proposed<SessionOutcome<Result>>>
 
 interface Call {
   readonly sequence: number
-  readonly command: Uint8Array
+  /** The caller's bytes until the first attempt, and then that attempt's encoding, which is a copy. */
+  bytes: Uint8Array
+  isEncoded: boolean
   readonly options: ProposeOptions
   readonly startMs: number
   sinceIndex: number
@@ -48,38 +52,33 @@ export class SessionProposer<Result> {
     this.#session = newStreamId(parts.random)
   }
 
-  async propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
-    if (this.#pending.size >= this.#parts.maxPending) throw overloaded(`${this.#pending.size} commands are pending`)
+  /** Unless `isOrdered` is set, the command is copied before this returns. */
+  propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
+    if (this.#pending.size >= this.#parts.maxPending) return Promise.reject(overloaded(`${this.#pending.size} commands are pending`))
     const sequence = this.#nextSequence++
-    const call = { sequence, command, options, startMs: this.#parts.clock.now(), sinceIndex: 0, mayBeApplied: false }
+    const startMs = this.#parts.clock.now()
+    const call = { sequence, bytes: command, isEncoded: false, options, startMs, sinceIndex: 0, mayBeApplied: false }
     this.#pending.set(sequence, true)
-    let outcome: Applied<Result>
-    if (this.#order === null) {
-      // Nearly every first attempt succeeds, so it runs without the promises and closures that retries need.
-      let first: Attempt<Result> | null = null
-      try {
-        first = this.#send(call, options)
-        outcome = this.#outcomeOf(await first)
-        this.#finish(sequence)
-      } catch {
-        outcome = await this.#untilApplied(call, first)
-      }
-    } else outcome = await this.#untilApplied(call, null)
-    if ('result' in outcome) return outcome
-    throw new BalsaError(
-      'OUTCOME_UNKNOWN',
-      `the command was applied at index ${outcome.index}, but its result was not kept in a snapshot`,
-      {
-        hint: 'Do not repeat the command. Pass exactlyOnce: { encode, decode } to keep such results.',
-      },
-    )
+    if (this.#order !== null) return this.#untilApplied(call, null).then(requireResult)
+    // Nearly every first attempt succeeds, so it runs without the promises and closures that retries need.
+    const first = this.#send(call, options)
+    const retry = (): Promise<Proposed<Result>> => this.#untilApplied(call, first).then(requireResult)
+    return first.then(({ index, result }) => {
+      if (result === 'forgotten' || !('result' in result)) return retry()
+      this.#committedIndex = Math.max(this.#committedIndex, index)
+      this.#finish(sequence)
+      return result
+    }, retry)
   }
 
   #send(call: Call, options: ProposeOptions): Attempt<Result> {
+    const { tag, propose } = this.#parts
     if (!call.mayBeApplied) call.sinceIndex = this.#committedIndex
-    const { sequence, sinceIndex, command } = call
-    const envelope = { session: this.#session, sequence, floor: this.#floor, sinceIndex, command }
-    return this.#parts.propose(encodeSessionCommand(this.#parts.tag, envelope), options)
+    const { sequence, sinceIndex, bytes } = call
+    const command = call.isEncoded ? (decodeSessionCommand(tag, bytes) as SessionCommand).command : bytes
+    call.bytes = encodeSessionCommand(tag, { session: this.#session, sequence, floor: this.#floor, sinceIndex, command })
+    call.isEncoded = true
+    return propose(call.bytes, options)
   }
 
   #outcomeOf({ index, result }: Proposed<SessionOutcome<Result>>): Applied<Result> {
@@ -107,7 +106,9 @@ export class SessionProposer<Result> {
     const turn = order?.add()
     const inTurn = order && turn ? (limited: ProposeOptions) => order.run(turn, limited, attempt) : attempt
     try {
-      return await retryCall(this.#parts.clock, options, inTurn, shouldRetry, startMs)
+      const outcome = await retryCall(this.#parts.clock, options, inTurn, shouldRetry, startMs)
+      // Ask before the call finishes, because the other members drop a result once the floor has passed it.
+      return 'result' in outcome ? outcome : ((await this.#parts.findResult?.(this.#session, sequence, outcome)) ?? outcome)
     } catch (cause) {
       // Report a refusal only if no earlier attempt may have been applied.
       if (!call.mayBeApplied) throw cause
@@ -125,4 +126,11 @@ export class SessionProposer<Result> {
     this.#pending.delete(sequence)
     while (this.#floor < this.#nextSequence && this.#pending.get(this.#floor) === undefined) this.#floor++
   }
+}
+
+function requireResult<Result>(outcome: Applied<Result>): Proposed<Result> {
+  if ('result' in outcome) return outcome
+  throw new BalsaError('OUTCOME_UNKNOWN', `the command was applied at index ${outcome.index}, but no member has kept its result`, {
+    hint: 'Do not repeat the command. If results are not plain data, pass exactlyOnce: { encode, decode }.',
+  })
 }

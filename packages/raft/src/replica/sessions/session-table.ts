@@ -24,7 +24,7 @@ export interface ResultCodec<Result> {
   decode(bytes: Uint8Array): Result
 }
 
-/** The log position and result of an applied command. `result` is missing if a snapshot could not encode it. */
+/** The log position and result of an applied command. `result` is missing if a restart or a snapshot has not kept it. */
 export type Applied<Result> =
   | { readonly index: LogIndex; readonly term: Term }
   | { readonly index: LogIndex; readonly term: Term; readonly result: Result }
@@ -67,17 +67,28 @@ export class SessionTable<Result> {
     return sequence <= Math.max(floor, session?.floor ?? 0) || session?.applied.get(sequence - 1) !== undefined
   }
 
+  /** Whether a command of this session may evict another session, after up to `begun` further sessions have begun. */
+  mayEvict(id: number, begun: number): boolean {
+    return this.#sessions.size + begun >= MAX_SESSIONS && !this.#sessions.has(id)
+  }
+
+  find(session: number, sequence: number): Applied<Result> | undefined {
+    return this.#sessions.get(session)?.applied.get(sequence)
+  }
+
   record({ session, sequence }: SessionCommand, applied: Applied<Result>): void {
     const commands = this.#sessions.get(session)?.applied
     invariant(commands?.get(sequence) === undefined, "a session's command is applied once")
     commands?.set(sequence, applied)
   }
 
-  encode(codec: ResultCodec<Result> | null): Uint8Array {
+  /** With `only`, leaves out all other sessions. */
+  encode(codec: ResultCodec<Result> | null, only?: number): Uint8Array {
+    const sessions = [...this.#sessions].filter(([id]) => id === (only ?? id))
     const writer = new ByteWriter()
     writer.varint(this.#evictedIndex)
-    writer.varint(this.#sessions.size)
-    for (const [id, { floor, lastIndex, horizon, applied }] of this.#sessions) {
+    writer.varint(sessions.length)
+    for (const [id, { floor, lastIndex, horizon, applied }] of sessions) {
       for (const field of [id, floor, lastIndex, horizon, applied.size]) writer.varint(field)
       for (const sequence of applied.keys()) {
         const command = applied.get(sequence) as Applied<Result>

@@ -54,3 +54,7 @@ export async function measureSnapshot(machine: StateMachine, clock: Clock, isSto
     throw snapshotFailure(error)
   }
 }
+
+export async function* concatenated(...parts: (AsyncIterable<Uint8Array> | readonly Uint8Array[])[]): AsyncGenerator<Uint8Array> {
+  for (const part of parts) yield* part
+}

@@ -1,0 +1,83 @@
+import { BalsaError } from '../../base/errors.js'
+import type { Clock, Random } from '../../ports/clock.js'
+import type { StateMachine } from '../../ports/state-machine.js'
+import { copyOfCommand } from '../command-copies.js'
+import type { Driver } from '../driver.js'
+import type { ResolvedReplicaOptions } from '../options.js'
+import { LostResults } from '../sessions/lost-results.js'
+import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
+import { SessionMachine } from '../sessions/session-machine.js'
+import { SessionProposer } from '../sessions/session-proposer.js'
+import type { SessionOutcome } from '../sessions/session-table.js'
+import { isBytes, type ProposeOptions, stopped } from './calls.js'
+import type { Proposed, Started } from './proposals.js'
+import type { Waits } from './waits.js'
+
+interface Parts {
+  readonly clock: Clock
+  readonly random: Random
+  readonly machine: StateMachine
+  readonly driver: Driver<unknown>
+  readonly waits: Waits
+  readonly options: ResolvedReplicaOptions
+  readonly recovery: { readonly isComplete: boolean; readonly complete: () => void }
+  /** False as soon as the replica begins to close. */
+  readonly isRunning: () => boolean
+}
+
+/** Rejects a command that starts with the `exactlyOnce` tag, which would be mistaken for a session header. Otherwise returns null. */
+function reservedPrefix(command: Uint8Array): Promise<never> | null {
+  if (!isBytes(command) || !hasTag(command, EXACTLY_ONCE_TAG)) return null
+  return Promise.reject(new BalsaError('INVALID', 'the command starts with the nine bytes that are reserved for exactlyOnce'))
+}
+
+/** Takes the application's commands to the log: directly, through the leader, or through a session. */
+export class Commands<Result> {
+  readonly #parts: Parts
+  /** Retries commands for `exactlyOnce`. Null if that option is off. */
+  readonly #session: SessionProposer<Result> | null = null
+
+  constructor(parts: Parts) {
+    const { machine, driver, waits, options } = parts
+    this.#parts = parts
+    if (!(machine instanceof SessionMachine)) return
+    this.#session = new SessionProposer<Result>({
+      ...parts,
+      tag: EXACTLY_ONCE_TAG,
+      maxPending: options.limits.maxPendingProposals,
+      propose: (command, call) => this.#submit<SessionOutcome<Result>>(command, call),
+      findResult: new LostResults<Result>(driver, waits, machine as SessionMachine<Result, unknown, unknown>).find,
+    })
+  }
+
+  propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
+    if (this.#session === null || !isBytes(command)) return reservedPrefix(command) ?? this.#submit(this.#own(command), options)
+    const forward = !this.#parts.driver.core.isWitness && (options?.forward ?? this.#parts.options.forwarding)
+    return this.#session.propose(command, { ...options, forward })
+  }
+
+  start(command: Uint8Array): Promise<Started> {
+    const { driver, isRunning } = this.#parts
+    if (!isRunning()) return Promise.reject(stopped(driver.stopCause))
+    const started = reservedPrefix(command) ?? driver.proposals.addStart(this.#own(command))
+    driver.schedule()
+    return started
+  }
+
+  /** Returns the bytes that enter the log for a command. */
+  #own(command: Uint8Array): Uint8Array {
+    return this.#parts.options.copiesCommands ? copyOfCommand(command) : command
+  }
+
+  #submit<Value>(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Value>> {
+    const { driver, recovery, isRunning } = this.#parts
+    if (!isRunning()) return Promise.reject(stopped(driver.stopCause))
+    const { forwardSender, proposals, stalls } = driver
+    const leader = (options?.forward ?? this.#parts.options.forwarding) ? forwardSender.target : null
+    if (leader !== null && stalls.current?.refusal) return Promise.reject(stalls.current.refusal)
+    const proposed = leader === null ? proposals.add(command, options) : forwardSender.add(leader, command, options)
+    driver.schedule()
+    if (!recovery.isComplete) proposed.then(recovery.complete, () => undefined)
+    return proposed as Promise<Proposed<Value>>
+  }
+}
