@@ -77,7 +77,7 @@ export const repair = [
   {
     key: 'R12',
     title: 'a keep-alive does not extend the lease',
-    patches: [['machine/mvcc/lease-writes', 'this.#set(id, lease.ttlMs, timeMs + lease.ttlMs, lease);', ';']],
+    patches: [['machine/mvcc/lease-writes', 'this.#set(id, ttlMs, timeMs + (opens || isOpen(lease) ? OPEN_TIME : ttlMs), lease);', ';']],
     swarm: ['model'],
   },
 ]

@@ -75,6 +75,19 @@ export const safety = [
     swarm: ['drills'],
   },
   {
+    key: 'OL1',
+    title: 'a new leader makes no allowance for the renewals that the log lacks',
+    patches: [['service/store/lease-keeper', 'renewedAtMs: electedAtMs,', 'renewedAtMs: 0,']],
+    swarm: ['store'],
+    tests: ['packages/service/src/store/lease-keeper.slow.test.ts'],
+  },
+  {
+    key: 'OL2',
+    title: "a new leader's allowance for unlogged renewals is a second too long",
+    patches: [['service/store/lease-keeper', 'renewedAtMs: electedAtMs,', 'renewedAtMs: electedAtMs + 1000,']],
+    swarm: ['store'],
+  },
+  {
     key: 'I10',
     title: 'a resumed watch repeats its last revision',
     patches: [['kv/api/calls/watch-call', 'this.#nextRevision = revision + 1;', 'this.#nextRevision = revision;']],

@@ -1,4 +1,5 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
+import { TIME_OFFSET } from '@balsa/raft/internal'
 import { type AdvanceCommand, type AlarmCommand, encodeCommand, type SpaceCommand } from '../model/command.js'
 import type { RaisedAlarm } from '../model/alarms.js'
 
@@ -25,6 +26,7 @@ export interface UpkeepCluster {
 export interface UpkeepReplica {
   propose(command: Uint8Array, options: { readonly timeoutMs: number }): Promise<unknown>
   readonly role: string
+  readonly [TIME_OFFSET]?: number | null
 }
 
 /** The idle polling interval. It is shorter than the minimum lease TTL, so every lease is noticed before it is due. */
@@ -175,8 +177,10 @@ export class Upkeep {
   #waitMs(): number {
     const { advanceAtMs, timeMs, timeSeenAtMs } = this.#machine
     if (advanceAtMs === null) return TICK_MS
-    // Assume that cluster time has kept pace with the local clock. If it has not, the proposal is merely early.
-    const leftMs = advanceAtMs - timeMs - (this.#clock.now() - timeSeenAtMs)
+    // Assume that cluster time has kept pace with the local clock. If it has not, the proposal is merely early. That estimate is low if the
+    // last entry took long to commit, which the leader's own offset corrects.
+    const offsetMs = Math.max(timeMs - timeSeenAtMs, this.#replica[TIME_OFFSET] ?? Number.NEGATIVE_INFINITY)
+    const leftMs = advanceAtMs - offsetMs - this.#clock.now()
     return leftMs <= 0 ? 0 : Math.min(BUSY_TICK_MS, Math.max(SHORTEST_WAIT_MS, leftMs))
   }
 }

@@ -17,7 +17,8 @@ import type {
   TxnReading,
 } from '../model/kv-queries.js'
 import { pageOfLeaseKeys } from '../mvcc/lease-pages.js'
-import { expiryMs, leaseOf } from '../mvcc/leases.js'
+import { leaseOf } from '../mvcc/leases.js'
+import { timeLeftMs } from '../mvcc/open-leases.js'
 import type { MvccStore } from '../mvcc/mvcc-store.js'
 import { PageCounts } from '../mvcc/page-counts.js'
 import { RangeScan, revisionToScan, type ScanOptions } from '../mvcc/range.js'
@@ -180,7 +181,7 @@ export class StoreReads {
     if (found === undefined || (!hasRule(counters.cluster.version, 'atomicLeaseExpiry') && timeMs > found.deadlineMs))
       return { type: 'lease', revision, lease: null }
     const page = withKeys && !this.#hasExpired(id, timeMs, time) ? pageOfLeaseKeys(backend, id, keysFrom) : { keys: [], more: false }
-    const remainingMs = Math.max(0, expiryMs(found, counters.cluster) - timeMs - Math.floor(idleMs))
+    const remainingMs = timeLeftMs(found, counters.cluster, timeMs + Math.floor(idleMs))
     return { type: 'lease', revision, lease: { ttlMs: found.ttlMs, remainingMs, ...page } }
   }
 }

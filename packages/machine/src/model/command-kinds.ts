@@ -10,7 +10,7 @@ import { readAlarm, writeAlarm } from './alarms.js'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
 import { mayJoinBatch } from './command-traits.js'
 import type { BatchCommand, Command, Expected, WriteCommand, WriteStamp } from './command-types.js'
-import { CLIENT_NONCE_BYTES, MAX_BATCH_WRITES, MAX_SERIES_PUTS } from './limits.js'
+import { CLIENT_NONCE_BYTES, MAX_BATCH_WRITES, MAX_COMMAND_LEASES, MAX_SERIES_PUTS } from './limits.js'
 import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
 import { hasTtl } from './txn.js'
 
@@ -318,6 +318,40 @@ const KINDS: Kinds = {
     write: writeBatch,
     read: readBatch,
   },
+  leaseRenewals: {
+    number: 30,
+    version: RULE_VERSIONS.openLeases,
+    isStamped: false,
+    write(writer, { leases }) {
+      writer.varint(leases.length)
+      for (const lease of leases) writeLease(writer, lease)
+    },
+    read: (reader) => ({ type: 'leaseRenewals', leases: readLeases(reader, () => readLease(reader)) }),
+  },
+  closeLeases: {
+    number: 31,
+    version: RULE_VERSIONS.openLeases,
+    isStamped: false,
+    write(writer, { term, leases }) {
+      writer.varint(term)
+      writer.varint(leases.length)
+      for (const { lease, renewedAtMs } of leases) {
+        writeLease(writer, lease)
+        writer.varint(renewedAtMs)
+      }
+    },
+    read: (reader) => ({
+      type: 'closeLeases',
+      term: reader.varint('term'),
+      leases: readLeases(reader, () => ({ lease: readLease(reader), renewedAtMs: reader.varint('renewedAtMs') })),
+    }),
+  },
+}
+
+function readLeases<Item>(reader: ByteReader, readItem: () => Item): Item[] {
+  const length = reader.varint('count')
+  if (length > MAX_COMMAND_LEASES) reader.fail('count', `${length} is above ${MAX_COMMAND_LEASES}`)
+  return Array.from({ length }, readItem)
 }
 
 export function kindOf(command: Command): CommandKind {

@@ -107,6 +107,8 @@ const FIELDS: FieldsOf<Command> = {
   epoch: fc.record({ clusterVersion: natural, id: natural, maxHistoryBytes: natural, restarted: fc.boolean() }),
   clock: fc.record({ term: natural, wallMs: natural }),
   wallClock: fc.record({ term: natural, offsetMs: fc.maxSafeInteger() }),
+  leaseRenewals: fc.record({ leases: fc.array(lease) }),
+  closeLeases: fc.record({ term: natural, leases: fc.array(fc.record({ lease, renewedAtMs: natural })) }),
 }
 
 const TYPES = Object.keys(FIELDS) as Command['type'][]

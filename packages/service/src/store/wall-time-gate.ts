@@ -84,7 +84,7 @@ export class WallTimeGate {
   hold(command: Command | null): Promise<void> | null {
     const { replica } = this.#settings
     // Nothing may delay the renewal of a lock.
-    if (command?.type === 'leaseKeepAlive' && !isKeyLease(command.lease)) return null
+    if (renewsOnlyLocks(command)) return null
     // Later requests wait too, so that they stay in order.
     if (this.#updating !== null) return this.#updating
     const { hasJumped } = this
@@ -151,6 +151,11 @@ export class WallTimeGate {
     await replica.readWithAge({ type: 'stats' }, { timeoutMs: CATCH_UP_MS })
     return true
   }
+}
+
+function renewsOnlyLocks(command: Command | null): boolean {
+  if (command?.type === 'leaseRenewals') return !command.leases.some(isKeyLease)
+  return command?.type === 'leaseKeepAlive' && !isKeyLease(command.lease)
 }
 
 /** Whether the command sets a TTL. It waits even if no key has a TTL yet, so that the wall time is logged before the process exits. */

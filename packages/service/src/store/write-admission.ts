@@ -3,7 +3,6 @@ import { BalsaError, type Clock, type Proposed, type Replica, type Timer } from 
 import { invariant } from '@balsa/raft/internal'
 import type { RoutedCallOptions } from './member-store.js'
 import { PendingWrites } from './pending-writes.js'
-import { RenewalBatcher } from './renewal-batcher.js'
 
 /** A write that touches at most this many keys is proposed at once. That covers puts, conditional writes, locks and elections. */
 const FEW_KEYS = 32
@@ -43,19 +42,16 @@ export class WriteAdmission {
   /** The queued large writes, oldest first. */
   readonly #waiting = new Set<LargeWrite>()
   readonly #pending: PendingWrites<Proposed<CommandResult>>
-  readonly #renewals: RenewalBatcher
   #waitingBytes = 0
   #keysInFlight = 0
 
   constructor(options: WriteAdmissionOptions) {
     this.#options = options
     this.#pending = new PendingWrites(options.clock)
-    this.#renewals = new RenewalBatcher(options.clock)
   }
 
   /** Like `Replica.propose`. `parsed` is the decoded command. Rejects with OVERLOADED if the write is not admitted in time. */
   propose(command: Uint8Array, options: RoutedCallOptions, parsed: Command): Promise<Proposed<CommandResult>> {
-    if (parsed.type === 'leaseKeepAlive') return this.#renewals.run(() => this.#proposeOnce(command, options, parsed))
     const isAdmitted = this.isCheap(parsed) || this.#pending.has(stampOf(parsed), command)
     return isAdmitted ? this.#proposeOnce(command, options, parsed) : this.#wait(command, options, parsed)
   }

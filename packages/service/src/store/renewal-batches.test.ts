@@ -2,7 +2,7 @@ import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 import type { ClientCommand } from './member-store.js'
-import { RenewalBatcher } from './renewal-batcher.js'
+import { RenewalBatches } from './renewal-batches.js'
 
 it('batches lease renewals into less than a third of the fsyncs and messages of as many puts', async () => {
   const cluster = await ServiceCluster.start()
@@ -29,9 +29,18 @@ it('batches lease renewals into less than a third of the fsyncs and messages of 
 
 it('does not delay a single renewal, and waits at most 20 ms behind a stuck renewal', async () => {
   const clock = new ManualClock(0)
-  const batcher = new RenewalBatcher(clock)
-  await expect(batcher.run(() => Promise.reject(new Error('refused')))).rejects.toThrow('refused')
-  expect(await batcher.run(async () => clock.now())).toBe(0)
-  void batcher.run(() => new Promise(() => {}))
-  expect([await clock.settled(batcher.run(async () => clock.now())), clock.pending]).toEqual([20, 0])
+  const sent: { atMs: number; batch: readonly string[] }[] = []
+  const batches = new RenewalBatches<string>(clock, (batch) => {
+    sent.push({ atMs: clock.now(), batch })
+    return batch.includes('stuck') ? new Promise(() => {}) : Promise.reject(new Error('refused'))
+  })
+  batches.add('lone')
+  await clock.advanceAsync(1)
+  for (const renewal of ['stuck', 'second', 'third']) batches.add(renewal)
+  await clock.advanceAsync(100)
+  expect(sent).toEqual([
+    { atMs: 0, batch: ['lone'] },
+    { atMs: 1, batch: ['stuck'] },
+    { atMs: 21, batch: ['second', 'third'] },
+  ])
 })
