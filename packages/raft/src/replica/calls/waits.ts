@@ -5,7 +5,7 @@ import { type CallOptions, type CancelReason, stopped } from './calls.js'
 import type { Driver } from '../driver.js'
 
 /** A state that {@link Replica.waitFor} can wait for. */
-export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up'
+export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up' | { readonly voter: string }
 
 interface WaitHost {
   readonly clock: Clock
@@ -27,6 +27,7 @@ export class Waits {
 
   async waitFor(condition: WaitCondition, options: CallOptions): Promise<void> {
     const { core } = this.#driver
+    if (typeof condition === 'object' && typeof condition?.voter === 'string') return this.#untilVoter(condition.voter, options)
     switch (condition) {
       case 'leader-known':
         return this.until(() => core.leaderId !== null, options)
@@ -35,10 +36,24 @@ export class Waits {
       case 'caught-up':
         return this.untilCaughtUp(this.#absolute(options))
       default:
-        throw new BalsaError('INVALID', `waitFor: unknown condition "${String(condition)}"`, {
-          hint: 'Use leader-known, is-leader or caught-up.',
+        throw new BalsaError('INVALID', `waitFor: unknown condition ${JSON.stringify(condition)}`, {
+          hint: 'Use leader-known, is-leader, caught-up or { voter: name }.',
         })
     }
+  }
+
+  #untilVoter(name: string, options: CallOptions): Promise<void> {
+    const { core } = this.#driver
+    // A configuration is active before it commits, and may still be truncated. It has committed once this index has.
+    let listedAtIndex = Infinity
+    return this.until(() => {
+      const { members, voters, votersOutgoing } = core.configuration
+      // A replacement is listed after the member whose name it takes.
+      const member = members.findLast((each) => each.name === name)
+      const votes = member !== undefined && voters.includes(member.id) && votersOutgoing.length === 0
+      listedAtIndex = votes ? Math.min(listedAtIndex, core.lastIndex) : Infinity
+      return core.commitIndex >= listedAtIndex
+    }, options)
   }
 
   async untilCaughtUp(options: CallOptions): Promise<void> {
