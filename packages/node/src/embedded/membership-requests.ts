@@ -35,8 +35,12 @@ async function find(
   const all = await admin.members(call)
   const found = all.findLast((candidate) => candidate.name === name)
   if (found !== undefined) return { id: asMemberId(found.id), address: found.address }
-  const hint = `Its members are ${all.map((candidate) => candidate.name).join(', ')}.`
-  throw new BalsaError('MEMBER_UNKNOWN', `the cluster has no member ${JSON.stringify(name)}`, { hint })
+  throw unknownMember(name, all)
+}
+
+export function unknownMember(name: string, members: readonly { readonly name: string }[]): BalsaError {
+  const hint = `Its members are ${members.map((member) => member.name).join(', ')}.`
+  return new BalsaError('MEMBER_UNKNOWN', `the cluster has no member ${JSON.stringify(name)}`, { hint })
 }
 
 export async function manageMembership(admin: MembershipAdmin, request: MembershipRequest): Promise<unknown> {

@@ -8,7 +8,7 @@ export { backupRequest } from '../embedded/membership-calls.js'
 export { createBackupFile } from '../embedded/save-backup.js'
 export { clientConnect, NOMINAL_ENDPOINT } from '../embedded/shared/client-connect.js'
 export { MemberLink } from '../embedded/shared/member-link.js'
-export { clusterOrSingle, readStoreOptions, timingOf } from '../embedded/store-options.js'
+export { clusterOrSingle, readStoreOptions } from '../embedded/store-options.js'
 export { httpGet } from '../http-get.js'
 export { type DialOptions, NodeHttp2Dialer } from '../http2-dialer.js'
 export { lateCode } from '../late-code.js'
@@ -31,7 +31,13 @@ export {
   unserializable,
 } from '../replica/kinds.js'
 export type { NodeReplica } from '../replica/node-replica-type.js'
-export { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
+export {
+  checkOperatingOptions,
+  OPERATING_OPTIONS,
+  type OperatingCalls,
+  type OperatingOptions,
+  replicaTuning,
+} from '../replica/operating-options.js'
 export {
   cloneState,
   Decoder,

@@ -11,6 +11,7 @@ import {
 } from '@balsa/raft'
 import { checkOptions, nearest, type OptionKinds, optionsRefusal } from '@balsa/raft/internal'
 import type { ManagementOptions } from '../embedded/management-types.js'
+import { unknownMember } from '../embedded/membership-requests.js'
 import { aliased, withTimeout } from './aliases.js'
 import type { NodeReplica } from './node-replica-type.js'
 import type { SupervisedReplica } from './supervised-replica.js'
@@ -68,14 +69,24 @@ export function applicationCalls(member: SupervisedReplica): Partial<NodeReplica
   const { membership } = member
   // Copy the replica's own calls, because the returned ones replace them.
   const inner: Replica = Object.assign({}, member.replica)
+  const findId = (name: string): MemberId | undefined =>
+    // A replacement is listed after the member whose name it takes.
+    member.replica.status().configuration.members.findLast((each) => each.name === name)?.id
+  const idOf = (name: string): MemberId => {
+    const id = findId(name)
+    if (id === undefined) throw unknownMember(name, member.replica.status().configuration.members)
+    return id
+  }
   return {
+    idOf,
     propose: (command, call = {}) => timed(call, (options) => inner.propose(command, options)),
     read: (query, call = {}) => timed(call, (options) => refuseStale(options) ?? inner.read(query, options)),
     readWithAge: (query, call = {}) => timed(call, (options) => refuseStale(options) ?? inner.readWithAge(query, options)),
     readIndex: (call = {}) => timed(call, (options) => inner.readIndex(options)),
     waitFor: (condition, call = {}) => timed(call, (options) => inner.waitFor(condition, options)),
     changeMembership: (changes, call = {}) => timed(call, (options) => inner.changeMembership(changes, options)),
-    callPeer: (to, method, request, call = {}) => timed(call, (options) => inner.callPeer(to, method, request, options)),
+    callPeer: async (to, method, request, call = {}) =>
+      timed(call, (options) => inner.callPeer(typeof to === 'string' ? idOf(to) : to, method, request, options)),
     members: async (call = {}) => membership.members(withDeadline(call)),
     addMember: async (name, address, call = {}) => membership.addMember(name, address, withDeadline(call)),
     promoteMember: async (name, call = {}) => membership.promoteMember(name, withDeadline(call)),
@@ -85,8 +96,7 @@ export function applicationCalls(member: SupervisedReplica): Partial<NodeReplica
     transferLeadership: async (target?: MemberId | string | null, call = {}) => {
       if (typeof target !== 'string') return timed(call, (options) => inner.transferLeadership(target, options))
       await membership.transferLeadership(target, withDeadline(call))
-      const { members } = member.replica.status().configuration
-      return (members.find(({ name }) => name === target)?.id ?? member.replica.leaderId) as MemberId
+      return (findId(target) ?? member.replica.leaderId) as MemberId
     },
     on: (type, listener) => {
       requireEvent(String(type))

@@ -36,6 +36,13 @@ export interface NodeReplica<Result = unknown, Query = unknown, Answer = unknown
   transferLeadership(name: string, options?: TimeLimit): Promise<MemberId>
   /** Transfers leadership to `target`, or to the most up-to-date voter, and returns the new leader. Only the leader accepts this form. */
   transferLeadership(target?: MemberId | null, options?: CallOptions & TimeLimit): Promise<MemberId>
+  /**
+   * The current id of the member with this name, in this member's configuration. During a replacement, that of the new member.
+   * @throws MEMBER_UNKNOWN.
+   */
+  idOf(name: string): MemberId
+  /** Calls the handler that another member has registered with `handlePeerCalls`. `to` is that member's name or id. */
+  callPeer(to: MemberId | string, method: string, request: Uint8Array, options?: CallOptions & TimeLimit): Promise<Uint8Array>
 
   // The remaining calls are inherited with their documentation, and only gain the other name of their time limit.
   /** @inheritDoc */
@@ -50,8 +57,6 @@ export interface NodeReplica<Result = unknown, Query = unknown, Answer = unknown
   waitFor(condition: WaitCondition, options?: CallOptions & TimeLimit): Promise<void>
   /** @inheritDoc */
   changeMembership(changes: readonly MembershipChange[], options?: ChangeOptions & TimeLimit): Promise<MembershipChanged>
-  /** @inheritDoc */
-  callPeer(to: MemberId, method: string, request: Uint8Array, options?: CallOptions & TimeLimit): Promise<Uint8Array>
   /** @inheritDoc */
   members(options?: TimeLimit): ReturnType<OperatingCalls['members']>
   /** @inheritDoc */

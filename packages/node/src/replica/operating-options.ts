@@ -4,7 +4,8 @@ import { BalsaError, type ReplicaOptions } from '@balsa/raft'
 import type { Logger, OptionKinds } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
 import type { MembershipCalls } from '../embedded/management-types.js'
-import { requireLogger } from '../embedded/store-options.js'
+import { requireLogger, timingOf } from '../embedded/store-options.js'
+import { aliased } from './aliases.js'
 
 type Tuning = ReplicaOptions<unknown, unknown, unknown>
 
@@ -30,6 +31,10 @@ export interface OperatingOptions {
   readonly signal?: AbortSignal
   /** Receives the member's log. A pino or Fastify logger works. Default: errors and repairs become process warnings. */
   readonly logger?: Logger
+  /** As in `openStore`: sets `core.electionTimeoutMs`, and the heartbeat interval to a fifth of it unless `core` sets that. */
+  readonly electionTimeoutMs?: number
+  /** The log size that triggers a snapshot, in bytes; -1 = never. An alias of `snapshots.maxLogBytes`. */
+  readonly maxLogBytes?: number
   /** Timeouts and sizes of the consensus protocol. */
   readonly core?: Tuning['core']
   /** When to take a snapshot, and how much of the log to keep. */
@@ -51,6 +56,8 @@ export const OPERATING_OPTIONS: OptionKinds<OperatingOptions> = {
   openTimeoutMs: 'number',
   signal: 'signal',
   logger: 'object',
+  electionTimeoutMs: 'number',
+  maxLogBytes: 'number',
   core: 'object',
   snapshots: 'object',
   limits: 'object',
@@ -78,4 +85,13 @@ export function checkOperatingOptions(call: string, { dataDir, core, limits, log
   if (!dataDir)
     throw new BalsaError('DATA_DIRECTORY', 'no data directory is given', { hint: "Set a data directory, for example dataDir: './data'." })
   if (signal?.aborted === true) throw new BalsaError('ABORTED', `${call} was aborted before it began`, { cause: signal.reason })
+}
+
+/** Merges the options that `openStore` also has into `core` and `snapshots`. Throws CONFIG if one is set twice. */
+export function replicaTuning(options: OperatingOptions): { [Name in 'core' | 'snapshots']: NonNullable<Tuning[Name]> } {
+  const { core = {}, snapshots = {}, electionTimeoutMs, maxLogBytes } = options
+  return {
+    core: { ...timingOf(electionTimeoutMs), ...aliased(core, 'electionTimeoutMs', 'electionTimeoutMs', electionTimeoutMs, 'CONFIG') },
+    snapshots: aliased(snapshots, 'maxLogBytes', 'maxLogBytes', maxLogBytes, 'CONFIG'),
+  }
 }
