@@ -2,6 +2,7 @@
 import { type BalsaError, formatId, type Lane, type Member, type MemberId, type TransportHandlers } from '@balsa/raft'
 import {
   entryOf,
+  Expulsions,
   type FormerAddresses,
   type FormerAddressPorts,
   formerAddresses,
@@ -100,6 +101,7 @@ export class MemberTransport extends TcpTransport {
       onDuplicate: (peer, remotes) => logDuplicate(plan, peer, remotes),
       onUnverified: (peer) => logUnverified(plan, peer, this.#logged[0]),
       memory: peers,
+      expulsions: new Expulsions(peers, view),
       listen,
       sockets: port.socketsFor(listen),
       alsoListen: more.map((at) => ({ at, sockets: port.socketsFor(at) })),

@@ -101,6 +101,8 @@ function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'di
   const peer = 'peer' in event && event.peer !== null ? { peer: formatId(event.peer) } : {}
   switch (event.type) {
     case 'refused':
+      // This is how a removed member learns of its removal. It then logs that itself.
+      if (event.error.code === 'MEMBER_REMOVED') return logger.debug({ ...peer, remote: event.remote }, 'a removed member is told so')
       // During a replacement, the members dial the former member and the new one at the same address.
       return logger[event.error.code === 'MEMBER_UNKNOWN' ? 'debug' : 'warn'](
         { ...peer, direction: event.direction, remote: event.remote, ...errorFields(event.error) },

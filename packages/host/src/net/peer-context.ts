@@ -45,6 +45,8 @@ export type TransportEvent =
       readonly peer: MemberId | null
       readonly remote: string
       readonly error: BalsaError
+      /** The ID of the refusing peer's data directory, if it has stated it. */
+      readonly incarnation?: number | undefined
     }
   /** The other side broke the protocol; the connection was closed. `peer` is null before the handshake. */
   | {

@@ -59,7 +59,8 @@ export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: Bals
     hint:
       'Keep all data directories: each may hold the only copy of some writes. ' +
       'Stop all members, and run balsactl recover on a directory of the history to continue. ' +
-      `If a majority still serves that history: ${replaceCall(subject)}, and give this member a new directory.`,
+      `If a majority still serves that history: ${replaceCall(subject)}, and give this member a new directory. ` +
+      'If the other members are left from a deleted cluster, stop them and start this member again; a new cluster token keeps them apart.',
   })
 }
 

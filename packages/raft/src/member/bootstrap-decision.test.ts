@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { asMemberId, type MemberId } from '../base/types.js'
-import { decide, SETTLE_MS, type StartPlan } from './bootstrap-decision.js'
+import { decide, SETTLE_MS, type StartPlan, votersBeyondList } from './bootstrap-decision.js'
 import type { ClusterView, PeerState } from './cluster-view.js'
 
 const members = ['a', 'b', 'c'].map((name, at) => ({ id: asMemberId(at + 1), name, address: `${name}:1`, clientAddress: '' }))
@@ -95,6 +95,15 @@ describe('with a replacement id', () => {
     const stranger = running({ members: voters(true).map((member) => ({ ...member, met: member.name !== 'a' })) })
     expect(decision(stranger, stranger, heals)).toMatchObject({ outcome: initial, afterMs: 0 })
     for (const other of [EMPTY, DOWN]) expect(decision(stranger, other, heals)).toMatchObject(waits('missing c (c:1)'))
+  })
+
+  it('looks for voters beyond its list only in a cluster that has it at its own address', () => {
+    const added = { id: asMemberId(4), name: 'd', address: 'd:1', clientAddress: '', role: 'voter' }
+    const view = { members: [...voters(true), added, { ...added, id: asMemberId(5), name: 'e', address: 'e:1', role: 'learner' }] }
+    const listed = (state: PeerState) => members.slice(1).map((member) => ({ ...member, state }))
+    expect(votersBeyondList(plan, listed(running(view)))).toEqual([added])
+    expect(votersBeyondList({ ...plan, addresses: ['staging:1'] }, listed(running(view)))).toEqual([])
+    expect(votersBeyondList(plan, listed(running({ ...view, former: ['4 d:1'] })))).toEqual([])
   })
 
   it('bootstraps only with all members', () => {

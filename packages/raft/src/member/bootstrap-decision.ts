@@ -2,7 +2,7 @@
 import { BalsaError } from '../base/errors.js'
 import { formatId, type Identity, type Member, type MemberId } from '../base/types.js'
 import { diskReplaced, removed } from './advice.js'
-import { areOtherTokens, type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
+import { areOtherTokens, type ClusterView, describePeer, entryOf, type ListedMember, type PeerState } from './cluster-view.js'
 import { describeKind, type StateKind } from './directory-kind.js'
 
 export interface StartingPoint extends Identity {
@@ -142,7 +142,9 @@ function waitingForAll(
 const waitsForAll = (unheard: readonly Peer[]): string =>
   `a new cluster waits for all members, in case one of them has data; missing ${listMissing(unheard, false)}`
 
-const isOwnAddress = ({ addresses, sameAddress = Object.is }: StartPlan, address: string): boolean =>
+type OwnPlace = Pick<StartPlan, 'name' | 'addresses' | 'sameAddress'>
+
+const isOwnAddress = ({ addresses, sameAddress = Object.is }: OwnPlace, address: string): boolean =>
   addresses.some((own) => sameAddress(own, address))
 
 /** Finds the entry with this member's name, or an unnamed one at its address. During a same-name replacement, returns the new entry. */
@@ -162,7 +164,7 @@ const responds = (member: Member, { clusterId }: ClusterView, running: readonly 
 
 /**
  * Whether a majority of the view's voters responds at the listed addresses. Otherwise the view may come from one wrong address. Voters that
- * the list does not name, such as those added later, are not counted. `name` is the member without data.
+ * the list does not name, such as those added later, count only if they respond. `name` is the member without data.
  */
 export function hasListedMajority(name: string, view: ClusterView, peers: readonly Peer[]): boolean {
   const running = runningAmong(peers)
@@ -171,6 +173,24 @@ export function hasListedMajority(name: string, view: ClusterView, peers: readon
   // Count names, because a witness and its replacement have the same role.
   const count = (members: readonly Member[]): number => new Set(members.map((member) => member.name)).size
   return 2 * count(voters.filter((member) => member.name !== name && responds(member, view, running))) > count(voters)
+}
+
+/**
+ * Returns the voters that were added or moved after the list was written, which a member without data may need for a majority. Only a
+ * cluster that has this member at its own address is followed, so one wrong address in the list still leads to no majority.
+ */
+export function votersBeyondList(own: OwnPlace, listed: readonly Peer[]): readonly Member[] {
+  const { name, sameAddress = Object.is } = own
+  const views = runningAmong(listed)
+    .map(({ state }) => state)
+    .filter(({ established, members }) => established && members.some((one) => one.name === name && isOwnAddress(own, one.address)))
+  const isBeyond = (member: ListedMember): boolean =>
+    member.role !== 'learner' &&
+    member.name !== name &&
+    !listed.some(({ address }) => sameAddress(address, member.address)) &&
+    !views.some(({ former }) => former?.includes(entryOf(member)))
+  const voters = views.flatMap(({ members }) => members).filter(isBeyond)
+  return [...new Map(voters.map((member) => [entryOf(member), member])).values()]
 }
 
 /** Says why a member without data waits while `hasListedMajority` is false. */

@@ -21,6 +21,7 @@ import {
   type Peer,
   type StartingPoint,
   type StartPlan,
+  votersBeyondList,
 } from './bootstrap-decision.js'
 import { describePeer, type PeerState } from './cluster-view.js'
 import { requireKind } from './directory-kind.js'
@@ -113,7 +114,8 @@ async function discover(options: BootstrapOptions): Promise<StartingPoint> {
   const decideOn = onWaitDeferred === undefined ? decide : decideOrDefer
   let decision: Decision
   try {
-    decision = await awaitDecision(options, (peers) => decideOn(options, peers))
+    const follow = (listed: readonly Peer[]) => (replacementId === undefined ? [] : votersBeyondList(options, listed))
+    decision = await awaitDecision({ ...options, follow }, (peers) => decideOn(options, peers))
   } finally {
     await stopAnswering?.()
   }

@@ -48,6 +48,10 @@ export type PeerState =
   | { readonly type: 'undecided'; readonly clusterId: number }
   | ({ readonly type: 'running' } & ClusterView)
 
+/** Whether the probed address leads to the member with this id. */
+export const respondsAs = ({ id, state }: { readonly id: MemberId; readonly state: PeerState | null }): boolean =>
+  state?.type === 'running' && state.memberId === id
+
 export const describePeer = ({ name, address }: Pick<Member, 'name' | 'address'>): string =>
   name === '' ? address : `${name} (${address})`
 

@@ -296,7 +296,8 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       if (outcome === null) return null
       const { code, message, hint, stack } = withDamageAdvice(this.#options, outcome)
       const fields = { code, error: message, ...(hint === undefined ? {} : { hint }), ...(code === 'INVARIANT' ? { stack } : {}) }
-      this.#options.logger.error(fields, 'the member has stopped after a fatal error')
+      if (code === 'REMOVED') this.#options.logger.warn(fields, 'this member was removed from the cluster, and has stopped')
+      else this.#options.logger.error(fields, 'the member has stopped after a fatal error')
       return outcome
     }
   }
