@@ -207,6 +207,23 @@ export class Histogram implements Metric {
 export const metricHeader = (name: string, type: MetricType, help: string): string =>
   `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}`
 
+/** Joins the texts of several registries, and adds a label that tells their series apart. A null value adds none. */
+export function joinMetrics(label: string, texts: Iterable<readonly [string | null, string]>): string {
+  // All series of a metric must follow its one header.
+  const metrics = new Map<string, string[]>()
+  for (const [value, text] of texts) {
+    const pair = value === null ? null : `${label}="${escapeLabel(value)}"`
+    for (const metric of text.split(/^(?=# HELP )/m)) {
+      const [help = '', type = '', ...series] = metric.trimEnd().split('\n')
+      const lines = metrics.get(help) ?? [help, type]
+      metrics.set(help, lines)
+      for (const line of series)
+        lines.push(pair === null ? line : line.replace(/[{ ]/, (next) => (next === '{' ? `{${pair},` : `{${pair}} `)))
+    }
+  }
+  return `${[...metrics.values()].flat().join('\n')}\n`
+}
+
 const labelText = (pairs: readonly (readonly [string, string])[]): string =>
   `{${pairs.map(([name, value]) => `${name}="${escapeLabel(value)}"`).join(',')}}`
 

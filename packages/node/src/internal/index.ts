@@ -30,6 +30,8 @@ export {
   requireStorable,
   unserializable,
 } from '../replica/kinds.js'
+export { Host } from '../host/host.js'
+export type { GroupContext, GroupInfo, HostCallOptions, HostOptions } from '../host/host-types.js'
 export type { NodeReplica } from '../replica/node-replica-type.js'
 export {
   checkOperatingOptions,

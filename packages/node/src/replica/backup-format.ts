@@ -31,6 +31,8 @@ export function machineBackupHeader({ index, timeMs }: BackupPoint): Uint8Array 
   return header
 }
 
+export const isMachineBackup = (first: Buffer): boolean => !first.subarray(0, TAG.length).equals(TAG)
+
 /** Reads the header from a file's first bytes. Returns null if the file has neither format. */
 export function readBackupHeader(first: Buffer): (BackupPoint & { readonly bytes: number }) | null {
   const tag = first.subarray(0, TAG.length)

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { readBackupHeader } from '../replica/backup-format.js'
+import { isMachineBackup, readBackupHeader } from '../replica/backup-format.js'
 import { isBolt } from './bolt-file.js'
 
 export const HASH_BYTES = 32
@@ -34,6 +34,8 @@ export interface SavedSnapshot {
   readonly derivesSecret: boolean
   /** True for a backup of `replicate` or `Replica.open`, which has no keys or revisions. */
   readonly isReplicatedValue?: boolean
+  /** True for a backup of `Replica.open` or of a group. */
+  readonly isMachineState?: boolean
   /** Streams the state in the form that a state machine restores. Converting an etcd snapshot uses the temporary directory `scratch`. */
   chunks(scratch: string): AsyncIterable<Uint8Array>
 }
@@ -73,6 +75,7 @@ export async function readSaved(path: string, skipHashCheck = false): Promise<Sa
           ? parsed(path, () => readSnapshotHead(first))
           : { appliedIndex: header.index, revision: header.index, timeMs: header.timeMs, keys: 0, dataBytes: stateBytes },
       isReplicatedValue: header !== null,
+      isMachineState: header !== null && isMachineBackup(first),
       derivesSecret: false,
       fileBytes: size,
       sha256: sha256.toString('hex'),

@@ -106,6 +106,12 @@ export const ERROR_FAMILIES = {
    * force it.
    */
   QUORUM_AT_RISK: 'refused',
+  /** A group with this name exists already. */
+  GROUP_EXISTS: 'refused',
+  /** No group has this name. */
+  GROUP_UNKNOWN: 'refused',
+  /** The group has no member on this host. The hint names its hosts. */
+  GROUP_ELSEWHERE: 'refused',
   /** `recover` cannot use this data directory (it belongs to a witness or learner), or is not needed (a quorum is still running). */
   NOT_RECOVERABLE: 'refused',
   /** The state of this member is older than the read allows. Ask another member, or read linearizably. */

@@ -37,19 +37,22 @@ export class SparePool {
   readonly #fileSystem: FileSystem
   readonly #space: SpaceKeeper | undefined
   readonly #directory: string
-  readonly #segmentBytes: number
-  #ready: string[] = []
+  readonly #fullBytes: number
+  /** The length of new segments. It is below `#fullBytes` only in a log that began with small ones. */
+  #segmentBytes: number
+  #ready: Pick<Spare, 'path' | 'capacity'>[] = []
   #nextNumber = 1
   /** After a failure, probably on a full disk, it stays set until `take`. Each further try would briefly take the free space. */
   #preparing: Promise<void> | null = null
   /** Whether the log waits for the spare that is being prepared. */
   #isAwaited = false
 
-  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, space?: SpaceKeeper) {
+  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, space?: SpaceKeeper, firstBytes: number = segmentBytes) {
     this.#space = space
     this.#fileSystem = fileSystem
     this.#directory = directory
-    this.#segmentBytes = segmentBytes
+    this.#fullBytes = segmentBytes
+    this.#segmentBytes = Math.min(firstBytes, segmentBytes)
   }
 
   /** How many more files the pool would keep. Unless space is ample it keeps one, so that other files get the rest. */
@@ -84,16 +87,17 @@ export class SparePool {
 
   /** Makes retired files available for reuse. Call it after the directory has been synced. */
   recycled(paths: readonly string[]): void {
-    this.#ready.push(...paths)
+    this.#ready.push(...paths.map((path) => ({ path, capacity: this.#fullBytes })))
   }
 
   /** Starts creating a spare in the background if none is ready. After a failure, only `take` retries and reports the error. */
-  prepare(): void {
+  prepare(afterBytes = 0): void {
+    this.#segmentBytes = Math.min(this.#fullBytes, Math.max(this.#segmentBytes, 2 * afterBytes))
     if (this.#preparing !== null || this.#ready.length > 0) return
     this.#preparing = this.#create(this.#segmentBytes, this.#spareFileSystem, () => !this.#isAwaited)
-      .then(async ({ handle, path }) => {
+      .then(async ({ handle, ...spare }) => {
         await handle.close()
-        this.#ready.push(path)
+        this.#ready.push(spare)
         this.#preparing = null
       })
       .catch(() => undefined)
@@ -145,9 +149,10 @@ export class SparePool {
     await this.#preparing
     this.#isAwaited = false
     this.#preparing = null
-    const path = this.#ready.shift()
-    if (path === undefined) return this.#create(this.#segmentBytes)
-    return { handle: await this.#fileSystem.open(path, 'readwrite'), path, capacity: this.#segmentBytes }
+    const [ready] = this.#ready
+    if (ready === undefined || ready.capacity < bytes) return this.#create(this.#segmentBytes)
+    this.#ready.shift()
+    return { ...ready, handle: await this.#fileSystem.open(ready.path, 'readwrite') }
   }
 
   get #spareFileSystem(): FileSystem {

@@ -19,7 +19,7 @@ import { EntryType } from '../base/types.js'
 import { LATEST_VERSION } from '../base/version-rules.js'
 import { withFile } from '../ports/with-file.js'
 
-export type StateKind = 'store' | 'replicate' | 'replica'
+export type StateKind = 'store' | 'replicate' | 'replica' | 'host'
 
 export interface KindOptions extends StoreOptions {
   /** Recognizes a store command exactly. Only the store can supply it. Default: the first byte decides. */
@@ -34,10 +34,13 @@ export interface Label {
 }
 
 export const LABEL_NAME = 'kind'
+/** The folder in which a host keeps its groups. */
+export const GROUPS_NAME = 'groups'
 const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ['store', 'a key/value store (balsad or openStore)'],
   ['replicate', 'a value of replicate()'],
   ['replica', 'a custom state machine (Replica.open)'],
+  ['host', 'the groups of a host (Host.open)'],
 ])
 
 export const REPLICATE_TAG = sessionTag('BALSARP1')
@@ -92,6 +95,7 @@ export async function requireKind(
 
 /** Infers the possible kinds from the directory's contents, the likeliest first. Empty if the directory holds no state. */
 async function recognize(store: KindOptions, stored: StoredIdentity): Promise<readonly StateKind[]> {
+  if (await store.fileSystem.exists(`${store.directory}/${GROUPS_NAME}`)) return ['host', 'replica']
   const home = { ...store, directory: homeOf(store.directory, stored.home) }
   const snapshot = await snapshotHead(home, stored).catch(nullIfDamaged)
   const sample = snapshot ?? (await firstCommand(home))

@@ -16,9 +16,9 @@ import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isShortage, Shortage } from '../space/disk-space.js'
 import type { MemberPorts } from './options.js'
 import { type HeldFile, parentOf, WatchedFile } from './watched-file.js'
+import { scheduleFileCheck } from './watches.js'
 import { StorageEvent } from './storage-events.js'
 
-const INTERVAL_MS = 1000
 /** The delay before a rebuild. It lets the other program finish, in case it is removing the whole directory. */
 const SETTLE_MS = 250
 
@@ -32,7 +32,7 @@ export interface FileWatchHandlers {
   onFailed(error: BalsaError): void
 }
 
-type Ports = Pick<MemberPorts, 'fileSystem' | 'directory' | 'logger' | 'holdFile' | 'clock'>
+type Ports = Pick<MemberPorts, 'fileSystem' | 'directory' | 'logger' | 'holdFile' | 'clock' | 'nextFileCheck'>
 
 const refusal = (directory: string): BalsaError => new BalsaError('IO_ERROR', `${directory} was removed, moved or replaced`)
 
@@ -72,7 +72,7 @@ export class FileWatch implements FileSystem {
   }
 
   #tick(): void {
-    this.#timer = this.#ports.clock.setTimer(INTERVAL_MS, () => {
+    this.#timer = scheduleFileCheck(this.#ports, () => {
       this.#tick()
       for (const path of this.#files.keys()) this.watch(path)
       void this.#check()

@@ -34,7 +34,7 @@ const REOPEN_PAUSE_MS = 250
 const ignore = (): void => undefined
 
 /** A minimal abort signal, because this package cannot use the platform's AbortController. */
-class StopSignal implements AbortSignalLike {
+export class StopSignal implements AbortSignalLike {
   aborted = false
   readonly #listeners = new Set<() => void>()
 
@@ -46,7 +46,7 @@ class StopSignal implements AbortSignalLike {
     this.#listeners.delete(listener)
   }
 
-  readonly abort = (): void => {
+  readonly abort: () => void = () => {
     this.aborted = true
     for (const listener of [...this.#listeners]) listener()
   }

@@ -18,7 +18,7 @@ describe('watchDirectory', () => {
     const clock = new ManualClock()
     let exists = () => Promise.resolve(true)
     let reports = 0
-    watchDirectory({ exists: () => exists() }, '/data', clock, () => reports++)
+    watchDirectory({ exists: () => exists() }, '/data', { clock }, () => reports++)
     await clock.advanceAsync(3000)
     exists = () => Promise.reject(new Error('EIO'))
     await clock.advanceAsync(3000)

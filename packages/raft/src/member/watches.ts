@@ -3,15 +3,26 @@ import { IDENTITY_NAME } from '../log/identity-file.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
 import type { Replica } from '../replica/replica.js'
+import type { MemberPorts } from './options.js'
 
-const DIRECTORY_CHECK_MS = 1000
+const FILE_CHECK_MS = 1000
+
+type CheckPorts = Pick<MemberPorts, 'clock' | 'nextFileCheck'>
+
+export const scheduleFileCheck = ({ clock, nextFileCheck }: CheckPorts, check: () => void): Timer =>
+  nextFileCheck?.(check) ?? clock.setTimer(FILE_CHECK_MS, check)
 
 /** Whether the directory is gone. False if the check fails, because writers report disk errors. */
 export const isGone = async (fileSystem: Pick<FileSystem, 'exists'>, directory: string): Promise<boolean> =>
   !(await fileSystem.exists(`${directory}/${IDENTITY_NAME}`).catch(() => true))
 
 /** Calls `onGone` if the directory disappears. Open files still accept writes then, so the member would acknowledge data that is lost. */
-export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory: string, clock: Clock, onGone: () => void): () => void {
+export function watchDirectory(
+  fileSystem: Pick<FileSystem, 'exists'>,
+  directory: string,
+  ports: CheckPorts,
+  onGone: () => void,
+): () => void {
   let isCancelled = false
   const check = async (): Promise<void> => {
     const isThere = !(await isGone(fileSystem, directory))
@@ -19,7 +30,7 @@ export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory
     if (isThere) timer = schedule()
     else onGone()
   }
-  const schedule = (): Timer => clock.setTimer(DIRECTORY_CHECK_MS, () => void check())
+  const schedule = (): Timer => scheduleFileCheck(ports, () => void check())
   let timer = schedule()
   return () => {
     isCancelled = true

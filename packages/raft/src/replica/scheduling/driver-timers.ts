@@ -1,7 +1,18 @@
 import type { Clock, Timer } from '../../ports/clock.js'
 import type { ConsensusCore } from '../consensus-core.js'
 
+/** The option that gives a replica its {@link Ticks}. It is a symbol so that it stays out of the public API. */
+export const TICKS: unique symbol = Symbol('ticks')
+
+/** A timer that the replicas of one process share, so that their heartbeats leave together. */
+export interface Ticks {
+  /** Returns the first tick at or after a deadline, or null if that deadline must not wait. */
+  tickFor(deadlineMs: number, nowMs: number): number | null
+  at(tickMs: number, callback: () => void): Timer
+}
+
 interface TimerHooks {
+  readonly ticks: Ticks | null
   readonly schedule: () => void
   /** Reports how late the timer for the core's deadline has fired. */
   readonly fired: (lateMs: number) => void
@@ -23,12 +34,16 @@ export class DriverTimers {
   }
 
   armDeadline(): void {
-    const deadlineMs = this.#core.deadlineMs()
+    const exactMs = this.#core.deadlineMs()
+    const { ticks } = this.#hooks
+    const tickMs = ticks?.tickFor(exactMs, this.#clock.now()) ?? null
+    const deadlineMs = tickMs ?? exactMs
     // Keep an earlier timer: letting it fire early is cheaper than resetting it for every message.
     if (this.#timerAtMs <= deadlineMs) return
     this.#timer?.cancel()
     this.#timerAtMs = deadlineMs
-    this.#timer = this.#clock.setTimer(Math.max(0, deadlineMs - this.#clock.now()), this.#timerFired)
+    if (ticks !== null && tickMs !== null) this.#timer = ticks.at(tickMs, this.#timerFired)
+    else this.#timer = this.#clock.setTimer(Math.max(0, deadlineMs - this.#clock.now()), this.#timerFired)
   }
 
   /**

@@ -1,0 +1,78 @@
+import type { MemberDetail } from '@balsa/kv'
+import type { BalsaError } from '@balsa/raft'
+import type { GroupInfo } from '@balsa/raft/internal'
+import type { OpenReplicaOptions } from '../node-replica.js'
+import type { NodeReplica } from '../replica/node-replica-type.js'
+import type { MachineFactory } from '../replica/user-machine.js'
+
+export type { GroupInfo }
+
+/** What a host passes to `stateMachine`. */
+export interface GroupContext {
+  /** The name of the group. It may be any text, so do not use it as a path. */
+  readonly name: string
+  /** A directory for this state machine's files. It exists, and the host deletes it when the group is deleted or moved away. */
+  readonly directory: string
+}
+
+/** Options of `Host.open`. Those that it shares with `Replica.open` apply to the host's port and directory, or to each of its groups. */
+export interface HostOptions<Result = unknown, Query = unknown, Answer = unknown>
+  extends Omit<OpenReplicaOptions<Result, Query, Answer>, 'stateMachine' | 'members'> {
+  /** The initial hosts, as a map from name to `host:port`. It must be the same on every host, even after `addHost` and `removeHost`. */
+  readonly hosts: Readonly<Record<string, string>>
+  /** Creates the state machine of one group, and may be async. If it throws, only that group fails. */
+  readonly stateMachine: (group: GroupContext) => ReturnType<MachineFactory<Result, Query, Answer>>
+}
+
+/** The time limit of a call of a {@link Host}. */
+export interface HostCallOptions {
+  /** How long the call may wait, in ms. Default 30,000. */
+  readonly timeoutMs?: number
+}
+
+/**
+ * Runs many Raft groups on one port and in one directory. Calls that change groups work on any host, and need a majority of the hosts.
+ * After OUTCOME_UNKNOWN, a change that was recorded still finishes.
+ */
+export interface Host<Result = unknown, Query = unknown, Answer = unknown> extends AsyncDisposable {
+  /** Resolves when the host has released everything: with null after `close`, or with the error that stopped it. */
+  readonly closed: Promise<BalsaError | null>
+  /**
+   * Creates a group with a member on each of `hosts`, by default on every host. If this host is one, it resolves when the group serves.
+   * @throws GROUP_EXISTS, MEMBER_UNKNOWN, INVALID, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   */
+  create(name: string, options?: HostCallOptions & { readonly hosts?: readonly string[] }): Promise<void>
+  /**
+   * Returns this host's member of a group. Call it for each request, because a move or a restore closes the earlier member.
+   * @throws GROUP_UNKNOWN, GROUP_ELSEWHERE, DEADLINE, or STOPPED with the error that stopped the member as its `cause`.
+   */
+  group(name: string, options?: HostCallOptions): Promise<NodeReplica<Result, Query, Answer>>
+  /** Lists all groups by name, with their state on this host. With `stale` it needs no majority, and may lack recent changes. */
+  list(options?: HostCallOptions & { readonly stale?: boolean }): Promise<GroupInfo[]>
+  /**
+   * Replaces the group's member on `from`, which may be down, with a new one on `to`, which may be the same host. The group keeps serving.
+   * @throws GROUP_UNKNOWN, MEMBER_UNKNOWN, MEMBER_EXISTS, MEMBERSHIP_PENDING, ABORTED, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   */
+  move(name: string, options: HostCallOptions & { readonly from: string; readonly to: string }): Promise<void>
+  /**
+   * Creates the group from a file of `backup`, and deletes any group of that name. `hosts` must include this host, and defaults to the
+   * hosts of that group, or to all. The time limit does not cover reading the file.
+   * @throws INVALID, GROUP_ELSEWHERE, MEMBER_UNKNOWN, DISK_FULL, IO_ERROR, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   */
+  restore(name: string, path: string, options?: HostCallOptions & { readonly hosts?: readonly string[] }): Promise<void>
+  /**
+   * Deletes a group and its files on all hosts. A host that is down does so when it returns. The name is free at once.
+   * @throws GROUP_UNKNOWN, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   */
+  delete(name: string, options?: HostCallOptions): Promise<void>
+  /** Lists the hosts, as `members` does for a replica. */
+  hosts(options?: HostCallOptions): Promise<readonly MemberDetail[]>
+  /** Admits a host, which then opens with `joinAs`. It gets no group until one is created there or moved there. */
+  addHost(name: string, address: string, options?: HostCallOptions): Promise<void>
+  /** Removes a host, which then stops with REMOVED. Throws INVALID while a group has a member there. */
+  removeHost(name: string, options?: HostCallOptions): Promise<void>
+  /** The metrics of all groups in the Prometheus text format, with the label `group`. The series of the list of groups have no label. */
+  metrics(): string
+  /** Hands over the leadership of each group, and closes everything. */
+  close(): Promise<void>
+}

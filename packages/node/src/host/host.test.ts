@@ -1,0 +1,122 @@
+/** Hosts with real sockets and files. raft/groups has the tests for crashes. */
+import { existsSync } from 'node:fs'
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { StateMachine } from '@balsa/raft'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { Host } from './host.js'
+import type { HostOptions } from './host-types.js'
+
+function counter(): StateMachine<number, null, number> {
+  let total = 0
+  return {
+    apply: (batch) => batch.map(({ command }) => (total += command[0] ?? 0)),
+    query: () => total,
+    snapshot: () =>
+      (async function* (now) {
+        yield Uint8Array.of(now)
+      })(total),
+    restore: async (chunks) => {
+      total = 0
+      for await (const chunk of chunks) total = chunk[0] ?? total
+    },
+  }
+}
+
+async function freeAddresses(count: number): Promise<string[]> {
+  const servers = Array.from({ length: count }, () => createServer())
+  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))))
+  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as { port: number }).port}`)
+  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
+  return addresses
+}
+
+type Counters = Host<number, null, number>
+
+let root = ''
+const running: Counters[] = []
+
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), 'balsa-host-'))
+})
+
+afterEach(async () => {
+  await Promise.all(running.splice(0).map((host) => host.close()))
+  await rm(root, { recursive: true, force: true })
+})
+
+const add = async (host: Counters, name: string, by: number) => (await (await host.group(name)).propose(Uint8Array.of(by))).result
+const read = async (host: Counters, name: string) => {
+  const group = await host.group(name)
+  await group.waitFor('caught-up')
+  return group.query(null)
+}
+
+it('creates, moves, restores and deletes groups, and survives a restart and a lost disk', { timeout: 60_000 }, async () => {
+  const [addressA = '', addressB = '', addressC = '', addressD = ''] = await freeAddresses(4)
+  const directories = new Map<string, string>()
+  const open = async (id: string, more: Partial<HostOptions<number, null, number>> = {}): Promise<Counters> => {
+    const host = await Host.open({
+      id,
+      hosts: { a: addressA, b: addressB, c: addressC },
+      dataDir: join(root, id),
+      secret: 's'.repeat(32),
+      exactlyOnce: true,
+      core: { electionTimeoutMs: 240 },
+      stateMachine: ({ name, directory }) => {
+        directories.set(`${id} ${name}`, directory)
+        return counter()
+      },
+      ...more,
+    })
+    running.push(host)
+    return host
+  }
+  const odd = '../"x"\n'
+  let [a, b, c] = await Promise.all([open('a'), open('b'), open('c')])
+  await Promise.all([a.create('one'), b.create(odd)])
+  expect([await add(c, 'one', 2), await add(a, odd, 5), await read(b, 'one')]).toEqual([2, 5, 2])
+  await expect((await a.group('one')).removeMember('b')).rejects.toMatchObject({ code: 'INVALID' })
+  expect(a.metrics()).toMatch(/^balsa_term\{group="\.\.\/\\"x\\"\\n"\} \d+$/m)
+  expect(a.metrics().match(/^# TYPE balsa_term /gm)).toHaveLength(1)
+  await (await a.group('one')).backup(join(root, 'backup'))
+
+  await a.close()
+  expect(await a.closed).toBeNull()
+  expect(await add(b, 'one', 1)).toBe(3)
+  a = await open('a')
+  expect(await read(a, 'one')).toBe(3)
+
+  await c.close()
+  await rm(join(root, 'c'), { recursive: true })
+  c = await open('c', { replaceLostDisk: true })
+  expect([await read(c, 'one'), await read(c, odd)]).toEqual([3, 5])
+  await vi.waitFor(async () => expect((await c.list()).flatMap(({ moves }) => moves)).toEqual([]), { timeout: 20_000 })
+
+  await a.addHost('d', addressD)
+  const d = await open('d', { joinAs: addressD })
+  await b.move(odd, { from: 'a', to: 'd' })
+  expect(await add(d, odd, 1)).toBe(6)
+  await expect(a.group(odd)).rejects.toMatchObject({ code: 'GROUP_ELSEWHERE' })
+  expect([existsSync(directories.get(`a ${odd}`) ?? root), existsSync(directories.get(`d ${odd}`) ?? '')]).toEqual([false, true])
+  await expect(b.removeHost('a')).rejects.toMatchObject({ code: 'INVALID' })
+
+  await writeFile(join(root, 'junk'), 'no backup')
+  for (const file of ['junk', 'missing']) await expect(b.restore('one', join(root, file))).rejects.toMatchObject({ code: 'INVALID' })
+  await b.restore('one', join(root, 'backup'))
+  expect(await add(c, 'one', 10)).toBe(12)
+
+  await d.delete('one')
+  await vi.waitFor(async () => expect(await readdir(join(root, 'a', 'groups'))).toEqual([]))
+  await b.removeHost('a')
+  expect(await a.closed).toMatchObject({ code: 'REMOVED' })
+  expect((await c.list()).map(({ name, hosts }) => [name, hosts.toSorted()])).toEqual([[odd, ['b', 'c', 'd']]])
+})
+
+it('names the option that is wrong', async () => {
+  const options = { id: 'a', hosts: { a: '127.0.0.1:1' }, dataDir: root, insecure: true, stateMachine: counter }
+  await expect(Host.open({ ...options, id: 'z' })).rejects.toThrow('hosts does not list')
+  await expect(Host.open({ ...options, stateMachine: counter() as never })).rejects.toThrow('stateMachine must be a function')
+})

@@ -1,0 +1,57 @@
+/** Opens a host's member of one group: what `Replica.open` does, without a port or a lock of its own. */
+import { guardMethods, holdLargeFile, type NodePorts } from '@balsa/host/internal'
+import { BalsaError } from '@balsa/raft'
+import { type GroupMemberPorts, Lifecycle, type Logger, MemberNames, type ReplicaSettings } from '@balsa/raft/internal'
+import { errorsAsWarnings } from '../embedded/opening.js'
+import { MEMBERSHIP_DEADLINE_MS } from '../node-replica.js'
+import { applicationCalls } from '../replica/application-calls.js'
+import { closeSource, planReplica, warnerOf } from '../replica/node-member.js'
+import type { NodeReplica } from '../replica/node-replica-type.js'
+import { openMachine } from '../replica/user-machine.js'
+import type { HostOptions } from './host-types.js'
+
+export interface GroupPlan<Result, Query, Answer> extends Pick<HostOptions<Result, Query, Answer>, 'stateMachine' | 'logger'> {
+  readonly settings: Omit<ReplicaSettings<Result, Query, Answer>, 'stateMachine'>
+  readonly ports: NodePorts
+  readonly token: string
+}
+
+const refuseChange = (): Promise<never> =>
+  Promise.reject(new BalsaError('INVALID', "a group's members are changed through its host", { hint: 'Call move on the host.' }))
+
+/** The list of groups would not know of such a change. */
+const MEMBERSHIP_CALLS: Partial<NodeReplica> = {
+  addMember: refuseChange,
+  promoteMember: refuseChange,
+  removeMember: refuseChange,
+  replaceMember: refuseChange,
+  changeMembership: refuseChange,
+}
+
+function withGroup(logger: Logger, group: string): Logger {
+  const at = (level: keyof Logger) => (fields: object, message: string) => logger[level]({ group, ...fields }, message)
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+}
+
+export async function openGroup<Result, Query, Answer>(
+  plan: GroupPlan<Result, Query, Answer>,
+  { group: name, machineDirectory: directory, settings, onReplica, ...member }: GroupMemberPorts,
+): Promise<NodeReplica<Result, Query, Answer>> {
+  const given = plan.logger && withGroup(plan.logger, name)
+  const warn = warnerOf(`Host.open: ${plan.ports.directory}: group ${JSON.stringify(name)}`, given)
+  const ports = { ...plan.ports, ...member, logger: new MemberNames(member.members).inLog(given ?? errorsAsWarnings(warn)) }
+  const source = await openMachine(() => plan.stateMachine({ name, directory }), { ...plan.settings, ...settings })
+  const beforeUnlock = (): Promise<void> => closeSource(source, warn)
+  const calls = { token: plan.token, deadlineMs: MEMBERSHIP_DEADLINE_MS, mayRejoin: false, isClustered: true }
+  const planned = planReplica({ ...source, ...calls, ...(given && { logger: given }), beforeUnlock, onReplica }, ports, warn)
+  const lifecycle = new Lifecycle({ ...ports, ...planned, holdFile: holdLargeFile }, planned.health)
+  try {
+    await lifecycle.start()
+  } catch (error) {
+    await beforeUnlock()
+    throw error
+  }
+  const { member: opened } = planned.onStarted(lifecycle, { path: member.directory, close: () => Promise.resolve() })
+  const replica = Object.assign(opened.replica, applicationCalls(opened), MEMBERSHIP_CALLS)
+  return guardMethods(replica, { query: { staysInContext: true } }) as NodeReplica<Result, Query, Answer>
+}

@@ -1,0 +1,151 @@
+/**
+ * Runs a host on Node.js. Its member of the list of groups is an ordinary member, which owns the lock, the port and the credentials. Its
+ * whole log segment is also the host's reserve: on a full disk, that room still lets the host record a move or a deletion.
+ */
+import { NodeClock } from '@balsa/host'
+import { joinMetrics, type NodePorts, removeDirectory } from '@balsa/host/internal'
+import { BalsaError, type Replica } from '@balsa/raft'
+import {
+  checkOptions,
+  GroupHost,
+  GroupList,
+  HOST_TIMEOUTS,
+  invariant,
+  LIST_RESULTS,
+  type ListResult,
+  messageOf,
+  type OptionKind,
+  SharedLink,
+} from '@balsa/raft/internal'
+import type { Cluster } from '../cluster-options.js'
+import { errorsAsWarnings } from '../embedded/opening.js'
+import { lateCode } from '../late-code.js'
+import { MEMBERSHIP_DEADLINE_MS, replicaSettings } from '../node-replica.js'
+import { openNodeMember, warnerOf } from '../replica/node-member.js'
+import type { NodeReplica } from '../replica/node-replica-type.js'
+import type { SupervisedReplica } from '../replica/supervised-replica.js'
+import type { Host, HostCallOptions, HostOptions } from './host-types.js'
+import { openGroup } from './open-group.js'
+
+const DEFAULT_TIMEOUT_MS = 30_000
+/** The list is replayed at each start, so keep its log short. */
+const LIST_LOG_BYTES = 1024 * 1024
+
+/** If only one timeout is given, the other keeps the ratio of the defaults. */
+function timeoutsOf({ core = {} }: { readonly core?: HostOptions['core'] }): { heartbeatIntervalMs: number; electionTimeoutMs: number } {
+  const ratio = HOST_TIMEOUTS.electionTimeoutMs / HOST_TIMEOUTS.heartbeatIntervalMs
+  const { electionTimeoutMs = ratio * (core.heartbeatIntervalMs ?? HOST_TIMEOUTS.heartbeatIntervalMs) } = core
+  return { electionTimeoutMs, heartbeatIntervalMs: core.heartbeatIntervalMs ?? electionTimeoutMs / ratio }
+}
+
+export async function openHost<Result, Query, Answer>(
+  options: HostOptions<Result, Query, Answer>,
+  cluster: Cluster,
+): Promise<Host<Result, Query, Answer>> {
+  const call = 'Host.open'
+  const given = replicaSettings(options)
+  const timeouts = timeoutsOf(given)
+  const settings = { ...given, core: { ...given.core, ...timeouts } }
+  const [link, list] = [new SharedLink(new NodeClock()), new GroupList()]
+  // The list takes the groups' `core`, so that a mistake in it fails here, and not in every group.
+  const listSettings = {
+    ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),
+    core: settings.core,
+    stateMachine: list,
+    exactlyOnce: LIST_RESULTS,
+    busyPolling: false,
+    snapshots: { maxLogBytes: LIST_LOG_BYTES },
+  }
+  let groups: GroupHost<NodeReplica<Result, Query, Answer>> | undefined
+  let ports: NodePorts | undefined
+  const member = await openNodeMember(
+    { ...options, call, cluster, deadlineMs: MEMBERSHIP_DEADLINE_MS, shareNetwork: (network) => link.share(network) },
+    async (locked) => {
+      ports = locked
+      return { kind: 'host', reopens: true, settings: () => listSettings, close: () => groups?.close() }
+    },
+  )
+  invariant(ports !== undefined, 'a member that has opened has its ports')
+  const plan = { ...options, settings, ports, token: cluster.token }
+  groups = new GroupHost({
+    ...ports,
+    name: cluster.own.name,
+    logger: options.logger ?? errorsAsWarnings(warnerOf(`${call}: ${options.dataDir}`, undefined)),
+    link,
+    list,
+    listReplica: () => member.replica as Replica<ListResult>,
+    heartbeatIntervalMs: timeouts.heartbeatIntervalMs,
+    replaceLostDisk: cluster.replaceLostDisk === true,
+    openMember: (group) => openGroup(plan, group),
+    removeDirectory: (path) => removeDirectory(plan.ports.fileSystem, path),
+  })
+  // The list's member may have failed while it waited to join.
+  void member.replica.closed.then(() => groups.close())
+  return hostCalls(groups, member)
+}
+
+function timeoutOf(call: string, options: HostCallOptions, kinds: Readonly<Record<string, OptionKind>> = {}): number {
+  checkOptions(call, options, { timeoutMs: 'number', ...kinds })
+  const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
+  if (!(timeoutMs > 0)) throw new BalsaError('INVALID', `${call}: timeoutMs must be greater than 0, not ${timeoutMs}`)
+  return timeoutMs
+}
+
+const limitOf = (...call: Parameters<typeof timeoutOf>): { readonly untilMs: number } => ({
+  untilMs: performance.now() + timeoutOf(...call),
+})
+
+function hostCalls<Result, Query, Answer>(
+  groups: GroupHost<NodeReplica<Result, Query, Answer>>,
+  { replica: list, membership }: SupervisedReplica,
+): Host<Result, Query, Answer> {
+  const close = async (): Promise<void> => {
+    await groups.close()
+    await list.close({ transferLeadership: true })
+  }
+  return {
+    closed: list.closed,
+    create: async (name, options = {}) => groups.create(name, { ...limitOf('create', options, { hosts: 'any' }), hosts: options.hosts }),
+    group: async (name, options = {}) => groups.group(name, limitOf('group', options)),
+    list: async (options = {}) => groups.list({ ...limitOf('list', options, { stale: 'boolean' }), stale: options.stale === true }),
+    move: async (name, options) => {
+      const limit = limitOf('move', options ?? {}, { from: 'string', to: 'string' })
+      if (options?.from === undefined || options.to === undefined) throw new BalsaError('INVALID', 'move needs the hosts from and to')
+      await groups.move(name, { ...limit, from: options.from, to: options.to })
+    },
+    restore: async (name, path, options = {}) => {
+      const timeoutMs = timeoutOf('restore', options, { hosts: 'any' })
+      await groups.restore(name, await readBackup(path), { timeoutMs, hosts: options.hosts })
+    },
+    delete: async (name, options = {}) => groups.delete(name, limitOf('delete', options)),
+    hosts: async (options = {}) => membership.members({ deadlineMs: timeoutOf('hosts', options) }),
+    addHost: async (name, address, options = {}) => membership.addMember(name, address, { deadlineMs: timeoutOf('addHost', options) }),
+    removeHost: async (name, options = {}) => {
+      const limit = limitOf('removeHost', options)
+      await groups.requireUnused(name, limit)
+      const rest = () => ({ deadlineMs: Math.max(1, limit.untilMs - performance.now()) })
+      await membership.removeMember(name, rest()).catch(async (error: unknown) => {
+        // A leader that removes itself may be disconnected before it responds.
+        const isUnknown = error instanceof BalsaError && error.family === 'unknown'
+        const left = isUnknown ? await membership.members(rest()).catch(() => null) : null
+        if (left?.every((host) => host.name !== name) !== true) throw error
+      })
+    },
+    metrics: () =>
+      joinMetrics('group', [[null, list.metrics()], ...[...groups.opened()].map(([name, one]) => [name, one.metrics()] as const)]),
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}
+
+/** Verifies the whole file. Throws INVALID. */
+async function readBackup(path: string): Promise<Parameters<GroupHost<NodeReplica>['restore']>[1]> {
+  const { readSaved } = await lateCode('restore', import('../restore/saved-snapshot.js'))
+  const saved = await readSaved(path).catch((cause: unknown) => {
+    throw cause instanceof BalsaError ? cause : new BalsaError('INVALID', `restore: cannot read the backup: ${messageOf(cause)}`, { cause })
+  })
+  if (saved.isMachineState !== true) throw new BalsaError('INVALID', `restore: ${path} is not a backup of a group or of Replica.open`)
+  // Open the file only when it is read, because the restore may be refused first.
+  const chunks = { [Symbol.asyncIterator]: () => saved.chunks('')[Symbol.asyncIterator]() }
+  return { index: Math.max(1, saved.head.appliedIndex), timeMs: saved.head.timeMs, chunks }
+}

@@ -1,0 +1,306 @@
+/** The calls of a host. Each records its change in the list of groups, and waits while the hosts carry it out (reconciler.ts). */
+import { BalsaError } from '../base/errors.js'
+import { formatId } from '../base/types.js'
+import type { FoundingState } from '../log/found-from-state.js'
+import { drawId } from '../member/draw-id.js'
+import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, unknownGroup } from './group-list.js'
+import type { LocalMember } from './local-member.js'
+import { restoreFiles } from './member-files.js'
+import type { HostPorts, OpenedMember } from './ports.js'
+import { Reconciler } from './reconciler.js'
+
+/** A group, as one host sees it. */
+export interface GroupInfo {
+  /** The name that the group was created with. */
+  readonly name: string
+  /** In hexadecimal. A group that is restored, or created again, gets a new one. */
+  readonly id: string
+  /** The hosts that it lives on once its moves have ended, in the order in which they are preferred as its leader. */
+  readonly hosts: readonly string[]
+  /** The moves that have not ended yet. */
+  readonly moves: readonly { readonly from: string; readonly to: string }[]
+  /** The state of this host's member, or `elsewhere` if it has none. */
+  readonly state: 'opening' | 'running' | 'closed' | 'failed' | 'elsewhere'
+  /** The host that leads, if this host's member knows it. */
+  readonly leader: string | null
+  /** Why this host's member has failed. */
+  readonly error: BalsaError | null
+}
+
+/** When a call gives up, on the host's clock. */
+interface Limit {
+  readonly untilMs: number
+}
+
+interface Placement {
+  readonly hosts?: readonly string[] | undefined
+}
+
+const MAX_NAME_LENGTH = 256
+/** How often a wait looks at what the list does not show, such as lost connections. */
+const RECHECK_MS = 250
+
+const quoted = (name: string): string => `the group ${JSON.stringify(name)}`
+
+function requireName(name: string): void {
+  if (typeof name !== 'string' || name.length === 0 || name.length > MAX_NAME_LENGTH || /\p{Surrogate}/u.test(name))
+    throw new BalsaError('INVALID', `a group's name must be well-formed text of 1 to ${MAX_NAME_LENGTH} characters`)
+}
+
+const unfinished = (what: string): BalsaError =>
+  new BalsaError('OUTCOME_UNKNOWN', `${what} is recorded, but has not finished yet`, {
+    hint: 'The hosts finish it by themselves once they run and reach each other. list() shows its state on each host.',
+  })
+
+export class GroupHost<Opened extends OpenedMember> {
+  readonly #ports: HostPorts<Opened>
+  readonly #reconciler: Reconciler<Opened>
+  readonly #waiters = new Set<() => void>()
+  #closing: Promise<void> | null = null
+
+  /** Starts opening the groups that the local list has. The list's member must have started. */
+  constructor(ports: HostPorts<Opened>) {
+    this.#ports = ports
+    this.#reconciler = new Reconciler(ports, () => this.#wake())
+  }
+
+  /** The members that have opened and were not deleted since, with the names of their groups. */
+  *opened(): Generator<readonly [string, Opened]> {
+    for (const group of this.#ports.list.groups.values()) {
+      const opened = this.#localOf(group)?.opened ?? null
+      if (opened !== null) yield [group.name, opened]
+    }
+  }
+
+  /** Resolves when a majority of the members exists. If this host has one, also waits until the group serves. */
+  async create(name: string, { hosts, ...limit }: Placement & Limit): Promise<void> {
+    requireName(name)
+    await this.#catchUp(limit)
+    const members = this.#requireHosts(hosts ?? this.#hostNames()).map((host) => this.#reconciler.newMember(host))
+    const id = drawId(this.#ports.random)
+    await this.#reconciler.record({ type: 'create', name, id, members }, limit)
+    await this.#untilServing(name, id, limit, unfinished(`the creation of ${quoted(name)}`))
+  }
+
+  /** Returns this host's member. It needs the list's quorum only if the local list has no such member. */
+  async group(name: string, limit: Limit): Promise<Opened> {
+    requireName(name)
+    if (this.#ownIn(this.#ports.list.groups.get(name)).length === 0) await this.#catchUp(limit)
+    const late = (): BalsaError => new BalsaError('DEADLINE', `${quoted(name)} has not opened on this host yet`)
+    return this.#until(() => this.#find(name), limit, late)
+  }
+
+  async list({ stale, ...limit }: Limit & { readonly stale: boolean }): Promise<GroupInfo[]> {
+    this.#requireOpen()
+    if (!stale) await this.#catchUp(limit)
+    return [...this.#ports.list.groups.values()].map((group) => this.#describe(group)).sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** Resolves when the member on `to` votes in place of the one on `from`. Repeating the call during the move only waits for it. */
+  async move(name: string, { from, to, ...limit }: Limit & { readonly from: string; readonly to: string }): Promise<void> {
+    requireName(name)
+    await this.#catchUp(limit)
+    this.#requireHosts([to])
+    const group = this.#listed(name)
+    const succession = group.votes.find((members) => members.some(({ host }) => host === from))
+    if (succession === undefined)
+      throw new BalsaError('MEMBER_UNKNOWN', `${quoted(name)} has no member on ${JSON.stringify(from)}`, { hint: this.#whereIs(group) })
+    const last = lastOf(succession)
+    const member = succession.length > 1 && last.host === to && from !== to ? last : this.#reconciler.newMember(to)
+    if (member !== last) await this.#reconciler.record({ type: 'replace', name, from: last.id, member }, limit)
+    const isSettled = (): true | undefined => {
+      const now = this.#listed(name).votes.find((members) => members.some(({ id }) => id === member.id))
+      if (now === undefined) throw new BalsaError('ABORTED', `a later call has replaced the move of ${quoted(name)}`)
+      return now[0]?.id === member.id || undefined
+    }
+    const late = unfinished(`the move of ${quoted(name)}`)
+    await this.#until(isSettled, limit, () => late)
+    await this.#untilGone({ retired: succession }, limit, late)
+  }
+
+  /** Replaces the group, or creates it, with a state. Nothing changes until the state is durable on this host. */
+  async restore(name: string, state: FoundingState, { hosts, timeoutMs }: Placement & { readonly timeoutMs: number }): Promise<void> {
+    requireName(name)
+    const { clock, random, list, name: own } = this.#ports
+    // Writing the state may take any time, so the limit starts again afterwards.
+    const limit = (): Limit => ({ untilMs: clock.now() + timeoutMs })
+    await this.#catchUp(limit())
+    const former = list.groups.get(name)
+    const names = this.#requireHosts(hosts ?? (former === undefined ? this.#hostNames() : hostsOf(former)))
+    if (!names.includes(own))
+      throw new BalsaError('GROUP_ELSEWHERE', `${quoted(name)} is to live on ${names.join(', ')}: restore it on one of them`)
+    const staged = { ...this.#reconciler.newMember(own), incarnation: drawId(random) }
+    const members = [staged, ...names.filter((host) => host !== own).map((host) => this.#reconciler.newMember(host))] as const
+    const id = drawId(random)
+    let result: ListResult
+    this.#reconciler.staging.add(staged.id)
+    try {
+      await this.#reconciler.record({ type: 'stage', member: staged }, limit())
+      await this.#reconciler.withFiles(() => restoreFiles(this.#ports, id, members, state))
+      result = await this.#reconciler.record({ type: 'restore', name, id, members }, limit())
+    } finally {
+      this.#reconciler.staging.delete(staged.id)
+      this.#reconciler.schedule()
+    }
+    const [rest, late] = [limit(), unfinished(`the restore of ${quoted(name)}`)]
+    await this.#untilGone(result, rest, late)
+    await this.#untilServing(name, id, rest, late)
+  }
+
+  async delete(name: string, limit: Limit): Promise<void> {
+    requireName(name)
+    this.#requireOpen()
+    const result = await this.#reconciler.record({ type: 'delete', name }, limit)
+    await this.#untilGone(result, limit, unfinished(`the deletion of ${quoted(name)}`))
+  }
+
+  /** Throws INVALID if a group has a member on the host, which must then not be removed. */
+  async requireUnused(host: string, limit: Limit): Promise<void> {
+    await this.#catchUp(limit)
+    const groups = [...this.#ports.list.groups.values()].filter(({ votes }) => votes.flat().some((member) => member.host === host))
+    if (groups[0] === undefined) return
+    const others = groups.length > 1 ? ` and of ${groups.length - 1} more` : ''
+    throw new BalsaError('INVALID', `${host} still has a member of ${quoted(groups[0].name)}${others}`, {
+      hint: 'Move or delete its groups first. A group can be moved from a host that is down.',
+    })
+  }
+
+  /** Hands over each leadership, and closes the groups. Close the list's member afterwards, because its transport carries them. */
+  close(): Promise<void> {
+    this.#closing ??= this.#reconciler.close()
+    this.#wake()
+    return this.#closing
+  }
+
+  #requireOpen(): void {
+    if (this.#closing !== null) throw new BalsaError('STOPPED', 'this host has stopped')
+  }
+
+  async #catchUp({ untilMs }: Limit): Promise<void> {
+    this.#requireOpen()
+    await this.#ports.listReplica().waitFor('caught-up', { untilMs })
+  }
+
+  #hostNames(): string[] {
+    const { members } = this.#ports.listReplica().status().configuration
+    return [...new Set(members.map(({ name }) => name))]
+  }
+
+  #requireHosts(hosts: readonly string[]): readonly string[] {
+    if (!Array.isArray(hosts) || hosts.length === 0 || new Set(hosts).size < hosts.length)
+      throw new BalsaError('INVALID', 'hosts must list the names of one or more hosts, each once')
+    const known = this.#hostNames()
+    for (const host of hosts as readonly string[]) {
+      if (!known.includes(host))
+        throw new BalsaError('MEMBER_UNKNOWN', `there is no host ${JSON.stringify(host)}`, { hint: `The hosts are ${known.join(', ')}.` })
+    }
+    return hosts
+  }
+
+  #listed(name: string): ListedGroup {
+    const group = this.#ports.list.groups.get(name)
+    if (group === undefined) throw unknownGroup(name)
+    return group
+  }
+
+  #whereIs(group: ListedGroup): string {
+    return `It lives on ${hostsOf(group).join(', ')}.`
+  }
+
+  /** This host's members of a group, the oldest first. Leaves out one that has stopped and is being replaced. */
+  #ownIn(group: ListedGroup | undefined): HostedMember[] {
+    const isOver = ({ id }: HostedMember): boolean => this.#reconciler.members.get(id)?.state === 'stopped'
+    const current = group?.votes.flatMap((members) => members.filter((member) => member === lastOf(members) || !isOver(member))) ?? []
+    return current.filter(({ host }) => host === this.#ports.name)
+  }
+
+  #localOf(group: ListedGroup): LocalMember<Opened> | undefined {
+    const [own] = this.#ownIn(group)
+    return own && this.#reconciler.members.get(own.id)
+  }
+
+  #describe(group: ListedGroup): GroupInfo {
+    const [own] = this.#ownIn(group)
+    const local = this.#localOf(group)
+    const isReplacing = local?.isLost === true && this.#ports.replaceLostDisk
+    const error = (isReplacing ? null : local === undefined ? own && this.#reconciler.obstacles.get(own.id) : local.error) ?? null
+    const running = local?.state === 'running' ? local.replica : null
+    const state = isReplacing || local === undefined ? 'opening' : local.state === 'stopped' ? 'closed' : local.state
+    return {
+      name: group.name,
+      id: formatId(group.id),
+      hosts: hostsOf(group),
+      moves: group.votes.flatMap((members) => (members.length > 1 ? { from: members[0]?.host ?? '', to: lastOf(members).host } : [])),
+      state: own === undefined ? 'elsewhere' : error === null ? state : 'failed',
+      leader: group.votes.flat().find(({ id }) => id === running?.leaderId)?.host ?? null,
+      error,
+    }
+  }
+
+  /** Returns undefined while the member opens. Opens it again if the application has closed it. */
+  #find(name: string): Opened | undefined {
+    const group = this.#listed(name)
+    const local = this.#localOf(group)
+    if (local?.state === 'running' && local.replica?.status().state === 'running') return local.opened ?? undefined
+    const { state, error } = this.#describe(group)
+    const { name: own } = this.#ports
+    if (state === 'elsewhere')
+      throw new BalsaError('GROUP_ELSEWHERE', `${quoted(name)} has no member on ${own}`, { hint: this.#whereIs(group) })
+    if (error !== null)
+      throw new BalsaError('STOPPED', `${quoted(name)} has stopped on ${own}: ${error.message}`, { cause: error, hint: error.hint })
+    if (state !== 'closed') return undefined
+    for (const { id } of this.#ownIn(group)) this.#reconciler.members.delete(id)
+    this.#reconciler.schedule()
+    return undefined
+  }
+
+  async #untilServing(name: string, id: number, limit: Limit, late: BalsaError): Promise<void> {
+    const isFounded = (): ListedGroup | undefined => {
+      const group = this.#listed(name)
+      if (group.id !== id) throw new BalsaError('ABORTED', `a later call has replaced ${quoted(name)}`)
+      const isOpen = this.#ownIn(group).length === 0 || this.#find(name) !== undefined
+      const claimed = group.votes.filter((members) => members.some(({ incarnation }) => incarnation !== 0))
+      return isOpen && 2 * claimed.length > group.votes.length ? group : undefined
+    }
+    const replica = this.#localOf(await this.#until(isFounded, limit, () => late))?.replica
+    await replica?.waitFor('caught-up', limit).catch((error: unknown) => {
+      throw error instanceof BalsaError && error.code === 'DEADLINE' ? late : error
+    })
+  }
+
+  /** Waits until the hosts that can be reached have closed and deleted these members, so that they acknowledge no further write. */
+  async #untilGone({ retired = [] }: ListResult, limit: Limit, late: BalsaError): Promise<void> {
+    const { list, link } = this.#ports
+    const isReachable = (host: string): boolean => {
+      const id = link.hostNamed(host)
+      return id !== undefined && link.versionOf(id) !== null
+    }
+    const isGone = (): true | undefined => retired.every(({ id, host }) => !list.retired.has(id) || !isReachable(host)) || undefined
+    await this.#until(isGone, limit, () => late)
+  }
+
+  #wake(): void {
+    for (const wake of [...this.#waiters]) wake()
+  }
+
+  /** Waits until `find` returns a value or throws. */
+  async #until<Value>(find: () => Value | undefined, { untilMs }: Limit, late: () => BalsaError): Promise<Value> {
+    const { clock } = this.#ports
+    for (;;) {
+      if (this.#closing !== null && late().family === 'unknown') throw late()
+      this.#requireOpen()
+      const found = find()
+      if (found !== undefined) return found
+      if (clock.now() >= untilMs) throw late()
+      await new Promise<void>((resolve) => {
+        const wake = (): void => {
+          timer.cancel()
+          this.#waiters.delete(wake)
+          resolve()
+        }
+        const timer = clock.setTimer(Math.min(RECHECK_MS, untilMs - clock.now()), wake)
+        this.#waiters.add(wake)
+      })
+    }
+  }
+}

@@ -1,0 +1,227 @@
+/**
+ * The list of groups: the state machine of the Raft group that the hosts form. It records facts, and each host acts on them.
+ *
+ * Commands, results and the snapshot are JSON. Ids of groups and members are random, and never used again.
+ */
+import { ByteWriter } from '../base/bytes.js'
+import { BalsaError, type ErrorCode, unreachable } from '../base/errors.js'
+import type { MemberId } from '../base/types.js'
+import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
+import type { ResultCodec } from '../replica/sessions/session-table.js'
+
+export interface HostedMember {
+  readonly id: MemberId
+  readonly host: string
+  /** The incarnation of the member's directory, or 0 until its host has made one. The member runs only once this is recorded. */
+  readonly incarnation: number
+}
+
+/** The members that hold one vote in turn. There are several only during a move, and the last is to replace the others. */
+export type Succession = readonly HostedMember[]
+
+export interface ListedGroup {
+  readonly id: number
+  readonly name: string
+  /** In the order in which they are preferred as leaders. */
+  readonly votes: readonly Succession[]
+  /** The members that start with the initial configuration. A restored group has none: only the member with the state may lead at first. */
+  readonly founders: readonly HostedMember[]
+}
+
+export type ListCommand =
+  | { readonly type: 'create'; readonly name: string; readonly id: number; readonly members: readonly HostedMember[] }
+  | { readonly type: 'delete'; readonly name: string }
+  /** Records the directory that a host has made for a member. */
+  | { readonly type: 'claim'; readonly member: HostedMember }
+  /** Begins a move. `from` is the last member of its succession. */
+  | { readonly type: 'replace'; readonly name: string; readonly from: MemberId; readonly member: HostedMember }
+  /** Ends a move: the group has committed a configuration in which this member votes in place of its predecessors. */
+  | { readonly type: 'settle'; readonly name: string; readonly id: MemberId }
+  /** A host is about to write a backup into this member's directory. `restore` or `abandon` follows. */
+  | { readonly type: 'stage'; readonly member: HostedMember }
+  | { readonly type: 'abandon'; readonly id: MemberId }
+  /** Like `create`, but replaces any group of that name. The first member is the staged one. */
+  | { readonly type: 'restore'; readonly name: string; readonly id: number; readonly members: readonly HostedMember[] }
+  /** The host has deleted this retired member's directory. */
+  | { readonly type: 'forget'; readonly id: MemberId }
+
+export interface ListResult {
+  readonly refusal?: { readonly code: ErrorCode; readonly message: string }
+  /** The members that the command has retired. */
+  readonly retired?: readonly HostedMember[]
+}
+
+interface Snapshot {
+  readonly groups: readonly ListedGroup[]
+  readonly staged: readonly HostedMember[]
+  readonly retired: readonly HostedMember[]
+}
+
+export const encodeJson = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value))
+const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes))
+
+export const LIST_RESULTS: ResultCodec<ListResult> = { encode: encodeJson, decode: (bytes) => decodeJson(bytes) as ListResult }
+
+export const lastOf = (succession: Succession): HostedMember => succession.at(-1) as HostedMember
+export const hostsOf = ({ votes }: ListedGroup): string[] => votes.map((succession) => lastOf(succession).host)
+
+export const unknownGroup = (name: string): BalsaError => new BalsaError('GROUP_UNKNOWN', `there is no group ${JSON.stringify(name)}`)
+
+const refuse = (code: ErrorCode, message: string): ListResult => ({ refusal: { code, message } })
+const refuseUnknown = (name: string): ListResult => refuse('GROUP_UNKNOWN', unknownGroup(name).message)
+const byId = (members: readonly HostedMember[]): Map<MemberId, HostedMember> => new Map(members.map((member) => [member.id, member]))
+
+/** Orders the votes so that each choice of leader is the host that is least often the choice after the same earlier ones. */
+function ranked(votes: readonly Succession[], others: readonly ListedGroup[]): Succession[] {
+  const left = [...votes]
+  const order: Succession[] = []
+  let alike = others.map(hostsOf)
+  while (left.length > 0) {
+    const following = left.map((succession) => alike.filter((hosts) => hosts[order.length] === lastOf(succession).host))
+    const counts = following.map(({ length }) => length)
+    const at = counts.indexOf(Math.min(...counts))
+    alike = following[at] ?? []
+    order.push(...left.splice(at, 1))
+  }
+  return order
+}
+
+export class GroupList implements StateMachine<ListResult, void, void> {
+  /** Called after each change. It must not throw. */
+  onChange = (): void => undefined
+  #groups = new Map<string, ListedGroup>()
+  #staged = new Map<MemberId, HostedMember>()
+  #retired = new Map<MemberId, HostedMember>()
+
+  get groups(): ReadonlyMap<string, ListedGroup> {
+    return this.#groups
+  }
+
+  get staged(): ReadonlyMap<MemberId, HostedMember> {
+    return this.#staged
+  }
+
+  /** The members whose directories are to be deleted. Nothing else allows that: a member that is merely absent may be newer than the list. */
+  get retired(): ReadonlyMap<MemberId, HostedMember> {
+    return this.#retired
+  }
+
+  apply(batch: readonly AppliedCommand[]): ListResult[] {
+    const results = batch.map(({ command }) => this.#run(decodeJson(command) as ListCommand))
+    this.onChange()
+    return results
+  }
+
+  query(): void {
+    // A host reads the getters, which work without a quorum.
+  }
+
+  snapshot(): AsyncIterable<Uint8Array> {
+    const state: Snapshot = { groups: [...this.#groups.values()], staged: [...this.#staged.values()], retired: [...this.#retired.values()] }
+    return (async function* () {
+      yield encodeJson(state)
+    })()
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const writer = new ByteWriter()
+    for await (const chunk of chunks) writer.raw(chunk)
+    const { groups = [], staged = [], retired = [] } = (writer.length === 0 ? {} : decodeJson(writer.view())) as Partial<Snapshot>
+    this.#groups = new Map(groups.map((group) => [group.name, group]))
+    this.#staged = byId(staged)
+    this.#retired = byId(retired)
+    this.onChange()
+  }
+
+  #run(command: ListCommand): ListResult {
+    switch (command.type) {
+      case 'create':
+        if (this.#groups.has(command.name)) return refuse('GROUP_EXISTS', `there is a group ${JSON.stringify(command.name)} already`)
+        return this.#add(command, command.members)
+      case 'delete':
+        return this.#groups.has(command.name) ? this.#delete(command.name) : refuseUnknown(command.name)
+      case 'claim':
+        return this.#claim(command.member)
+      case 'replace':
+        return this.#replace(command)
+      case 'settle':
+        return this.#settle(command)
+      case 'stage':
+        this.#staged.set(command.member.id, command.member)
+        return {}
+      case 'abandon':
+        return this.#retire(this.#unstage(command.id))
+      case 'restore':
+        return this.#restore(command)
+      case 'forget':
+        this.#retired.delete(command.id)
+        return {}
+      default:
+        return unreachable(command)
+    }
+  }
+
+  #add({ name, id, members }: Extract<ListCommand, { readonly members: unknown }>, founders: readonly HostedMember[]): ListResult {
+    this.#putRanked({ id, name, founders, votes: members.map((member) => [member]) })
+    return {}
+  }
+
+  #putRanked(group: ListedGroup): void {
+    const others = [...this.#groups.values()].filter(({ id }) => id !== group.id)
+    this.#groups.set(group.name, { ...group, votes: ranked(group.votes, others) })
+  }
+
+  #delete(name: string): ListResult {
+    const members = this.#groups.get(name)?.votes.flat() ?? []
+    this.#groups.delete(name)
+    return this.#retire(members)
+  }
+
+  #retire(members: readonly HostedMember[]): ListResult {
+    for (const member of members) this.#retired.set(member.id, member)
+    return { retired: members }
+  }
+
+  #unstage(id: MemberId | undefined): HostedMember[] {
+    const found = [...this.#staged.values()].filter((member) => member.id === id)
+    for (const member of found) this.#staged.delete(member.id)
+    return found
+  }
+
+  #restore(command: Extract<ListCommand, { readonly type: 'restore' }>): ListResult {
+    if (this.#unstage(command.members[0]?.id).length === 0) return refuse('ABORTED', 'the restore was abandoned')
+    const result = this.#delete(command.name)
+    this.#add(command, [])
+    return result
+  }
+
+  #claim(claimed: HostedMember): ListResult {
+    const isClaimed = ({ id }: HostedMember): boolean => id === claimed.id
+    const group = [...this.#groups.values()].find(({ votes }) => votes.some((succession) => succession.some(isClaimed)))
+    if (group === undefined) return this.#retire([claimed])
+    // The first claim stands. A second directory lacks the votes of the first.
+    const update = (member: HostedMember): HostedMember => (isClaimed(member) && member.incarnation === 0 ? claimed : member)
+    this.#groups.set(group.name, { ...group, votes: group.votes.map((succession) => succession.map(update)) })
+    return {}
+  }
+
+  #replace({ name, from, member }: Extract<ListCommand, { readonly type: 'replace' }>): ListResult {
+    const group = this.#groups.get(name)
+    if (group === undefined) return refuseUnknown(name)
+    const moved = group.votes.find((succession) => lastOf(succession).id === from)
+    if (moved === undefined) return refuse('MEMBERSHIP_PENDING', `that member of the group ${JSON.stringify(name)} was moved meanwhile`)
+    if (group.votes.some((succession) => succession !== moved && succession.some(({ host }) => host === member.host)))
+      return refuse('MEMBER_EXISTS', `the group ${JSON.stringify(name)} has a member on ${member.host} already`)
+    this.#groups.set(name, { ...group, votes: group.votes.map((succession) => (succession === moved ? [...moved, member] : succession)) })
+    return {}
+  }
+
+  #settle({ name, id }: Extract<ListCommand, { readonly type: 'settle' }>): ListResult {
+    const group = this.#groups.get(name)
+    const moved = group?.votes.find((succession) => succession.some((member) => member.id === id))
+    if (group === undefined || moved === undefined) return {}
+    const at = moved.findIndex((member) => member.id === id)
+    this.#putRanked({ ...group, votes: group.votes.map((succession) => (succession === moved ? moved.slice(at) : succession)) })
+    return this.#retire(moved.slice(0, at))
+  }
+}
