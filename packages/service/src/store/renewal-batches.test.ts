@@ -44,3 +44,19 @@ it('does not delay a single renewal, and waits at most 20 ms behind a stuck rene
     { atMs: 21, batch: ['second', 'third'] },
   ])
 })
+
+it('collects a steady stream for 20 ms at a time, and sends the rest soon after it ends', async () => {
+  const clock = new ManualClock(0)
+  const sentAtMs: number[] = []
+  const send = (): Promise<void> => {
+    sentAtMs.push(clock.now())
+    return new Promise((resolve) => void clock.setTimer(1.5, resolve))
+  }
+  const batches = new RenewalBatches<number>(clock, send, 3)
+  for (let count = 0; count < 25; count++) {
+    batches.add(count)
+    await clock.advanceAsync(1)
+  }
+  await clock.advanceAsync(100)
+  expect(sentAtMs).toEqual([0, 21, 28.5])
+})
