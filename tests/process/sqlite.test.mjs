@@ -101,6 +101,8 @@ test("the Replica guide's machines keep their votes across a restart and refuse 
   assert.equal(await run(onDisk), 'ok 1\n')
   assert.equal(await run(onDisk.replace('voter-17', 'voter-18')), 'ok 2\n')
   assert.match(await run(codeOf('docs/replica.md#test-it', 'js')), /a wiped member gets all votes/)
+  assert.equal(await run(codeOf('docs/replica.md#deploy-a-new-version', 'js')), '2\n')
+  await assert.rejects(run(onDisk), /requires machineVersion 2, but this program has 1/)
   rmSync(join(cwd, 'guide/a/raft'), { recursive: true })
   await runSql('guide/a/state/votes.db', 'DROP TABLE applied')
   await assert.rejects(run(onDisk), /no applied index: import them with Replica.createBackup/)

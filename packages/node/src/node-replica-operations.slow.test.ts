@@ -133,7 +133,9 @@ describe('state on disk', () => {
     const machine = new FileCounter(pathOf('a.json'))
     const refusals: unknown[] = []
     machine.durable.close = () => open('a').catch((error: unknown) => refusals.push(error))
-    const closed = open('a', { stateMachine: async () => machine, exactlyOnce: end !== 'a stop' }).then((replica) => replica.close())
+    const closed = open('a', { stateMachine: async () => machine, divergenceCheckMs: end === 'a stop' ? 1000 : -1 }).then((replica) =>
+      replica.close(),
+    )
     expect(await closed.catch(({ code }: { code: string }) => code)).toBe(end === 'a stop' ? undefined : 'CONFIG')
     expect(refusals).toMatchObject([{ code: 'LOCKED' }])
   })
@@ -192,6 +194,7 @@ describe('backups', () => {
 
   it.each([
     ['on disk', {}],
+    ['on disk with exactlyOnce', { exactlyOnce: true }],
     ['in memory', { stateMachine: () => new Counter(), exactlyOnce: true }],
   ])('start a new cluster with the state %s, and continue the cluster time', async (_where, options) => {
     const first = await open('a', options)
@@ -213,6 +216,17 @@ describe('backups', () => {
     await Replica.createBackup(pathOf('backup'), chunks)
     await restore()
     for (const replica of await openThree()) expect(await replica.read(null)).toBe(count)
+  })
+
+  it('need a program with the machineVersion of their state', async () => {
+    const options = { stateMachine: () => Object.assign(new Counter(), { machineVersion: 2 }), exactlyOnce: true }
+    const first = await open('a', options)
+    await add(first, 3)
+    await first.backup(pathOf('backup'))
+    await first.close()
+    await restore()
+    await expect(open('a')).rejects.toMatchObject({ code: 'NEWER_VERSION' })
+    expect(await (await open('a', options)).read(null)).toBe(3)
   })
 
   it('need a majority unless they are stale', async () => {
@@ -375,4 +389,19 @@ describe('operating a replica', () => {
     await expect(replica.close({ timeout: 1 } as object)).rejects.toThrow('did you mean timeoutMs?')
     expect(replica.status().state).toBe('running')
   })
+})
+
+it('a member in memory whose fingerprint differs from the majority repairs itself', async () => {
+  const machines: Counter[] = []
+  const stateMachine = (): Counter => {
+    const machine: Counter = Object.assign(new Counter(), { stateFingerprint: () => String(machine.count) })
+    machines.push(machine)
+    return machine
+  }
+  const replicas = await openThree({ stateMachine, exactlyOnce: true, divergenceCheckMs: 100, logger: SILENT_LOGGER })
+  await add(replicas[0], 2)
+  for (const machine of machines.slice(0, 1)) machine.count += 100
+  await add(replicas[0], 1)
+  await vi.waitFor(() => expect(machines).toHaveLength(4), 20_000)
+  for (const replica of replicas) await vi.waitFor(async () => expect(await replica.read(null)).toBe(3), 20_000)
 })

@@ -65,8 +65,8 @@ export const snapshots = [
     patches: [
       [
         'raft/replica/apply/start-machine',
-        'await restoreMachine(machine, storage, snapshot, () => false);',
-        'await restoreMachine(machine, storage, null, () => false);',
+        'await restoreMachine(machine, storage, snapshot, () => false, version);',
+        'await restoreMachine(machine, storage, null, () => false, version);',
       ],
     ],
     swarm: ['snapshots', 'default'],

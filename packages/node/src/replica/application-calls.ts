@@ -19,6 +19,8 @@ import type { SupervisedReplica } from './supervised-replica.js'
 export const EVENTS: Record<ReplicaEventType, true> = {
   role: true,
   commit: true,
+  applied: true,
+  divergence: true,
   snapshot: true,
   restored: true,
   membership: true,

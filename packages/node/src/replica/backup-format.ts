@@ -3,7 +3,8 @@
  * (restore/saved-snapshot.ts).
  *
  *   replicate     0xff "BALSARB1" | u64be log index | a snapshot of the state machine, without sessions and members
- *   Replica.open  0xff "BALSAMB1" | u64be log index | f64be cluster time in ms | the chunks of the application's state machine
+ *   Replica.open  0xff "BALSAMB1" | u64be log index | f64be cluster time in ms | a version mark, if the state requires a
+ *                 machineVersion above 1 | the chunks of the application's state machine
  */
 import { sessionTag } from '@balsa/raft/internal'
 

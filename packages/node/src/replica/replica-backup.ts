@@ -53,7 +53,7 @@ async function* capture(replica: Replica, machine: Pick<StateMachine, 'snapshot'
   const { chunks, first } = await new Promise<Capture>((resolve, reject) => {
     void replica.closed.then(() => reject(stopped()))
     replica[APPLY_LOOP].whenIdle((point) => {
-      const begun = withHeader(machineBackupHeader(point), () => machine.snapshot())
+      const begun = withHeader(Buffer.concat([machineBackupHeader(point), ...replica[APPLY_LOOP].version.header]), () => machine.snapshot())
       open.add(begun)
       resolve({ chunks: begun, first: begun.next() })
     })

@@ -120,7 +120,7 @@ export const ERROR_FAMILIES = {
   LEASES_OFF: 'refused',
   /** The server does not support the operation; for example, etcd cannot bound the age of a stale read. */
   UNSUPPORTED: 'refused',
-  /** The operation needs a higher cluster version. Finish upgrading all members, then retry. */
+  /** The operation needs a higher cluster version or `machineVersion`. Finish upgrading all members, then retry. */
   FEATURE_UNAVAILABLE: 'refused',
   /** Received bytes violate the protocol; the message names the field. The connection is closed. */
   MALFORMED: 'refused',
@@ -159,7 +159,7 @@ export const ERROR_FAMILIES = {
   MISSING_SEGMENT: 'fatal',
   /** The configuration is incomplete or inconsistent. */
   CONFIG: 'fatal',
-  /** The data was written by a newer version of Balsa. It is intact: start that version or a later one. */
+  /** The data was written by a newer version of Balsa or of the state machine. It is intact: start that version or a later one. */
   NEWER_VERSION: 'fatal',
 } as const satisfies Record<string, ErrorFamily>
 

@@ -1,15 +1,28 @@
 import type { Role } from '../core/effects.js'
 import type { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
+import type { AppliedCommand } from '../ports/state-machine.js'
 import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 import { type AbortSignalLike, offAbort, onAbort } from '../base/abort-listeners.js'
 
-/** An event for logs and metrics. Correctness must not depend on receiving it. */
+/** An event of a replica. A reader of `events()` that is too slow misses some. */
 export type ReplicaEvent =
   /** The role, the term or the leader has changed. A leader that stops becomes a follower without a leader. */
   | { readonly type: 'role'; readonly role: Role; readonly term: Term; readonly leaderId: MemberId | null; readonly reason: string }
   /** The latest commit index. Commits that happen together share one event. */
   | { readonly type: 'commit'; readonly index: LogIndex }
+  /**
+   * This member has applied the log up to `index`. `commands` are those that the state machine has just got, with their results. Only `on`
+   * delivers this event, and it misses none. A snapshot replaces the commands that it covers with `restored`.
+   */
+  | { readonly type: 'applied'; readonly index: LogIndex; readonly commands: readonly (AppliedCommand & { readonly result: unknown })[] }
+  /** The `stateFingerprint` of `members` differs from this member's, or it has failed. `suspect` is the side that a majority contradicts. */
+  | {
+      readonly type: 'divergence'
+      readonly suspect: 'this' | 'other' | 'unknown'
+      readonly members: readonly MemberId[]
+      readonly text: string
+    }
   /** A local snapshot is durable. */
   | { readonly type: 'snapshot'; readonly meta: SnapshotMeta }
   /** The state machine was replaced by a snapshot of the leader. */
@@ -46,6 +59,9 @@ export interface EventStreamOptions {
 
 type Listener = (event: ReplicaEvent) => void
 
+/** A stream's buffer would keep up to `capacity` whole batches in memory. */
+const isStreamed = (type: ReplicaEventType): boolean => type !== 'applied'
+
 /** Delivers events to listeners and bounded streams. A slow reader never blocks the replica. */
 export class EventHub {
   readonly #clock: Clock
@@ -80,7 +96,7 @@ export class EventHub {
 
   /** Whether events of this type have any subscriber. */
   wants(type: ReplicaEventType): boolean {
-    return this.#streams.size > 0 || (this.#listeners.get(type)?.size ?? 0) > 0
+    return (this.#streams.size > 0 && isStreamed(type)) || (this.#listeners.get(type)?.size ?? 0) > 0
   }
 
   /** An event that a listener causes, as by calling `close`, is delivered once every listener has got the current one. */
@@ -91,7 +107,7 @@ export class EventHub {
   }
 
   #deliver(event: ReplicaEvent): void {
-    for (const stream of this.#streams) stream.push(event)
+    if (isStreamed(event.type)) for (const stream of this.#streams) stream.push(event)
     const listeners = this.#listeners.get(event.type)
     if (listeners === undefined) return
     for (const listener of [...listeners]) {

@@ -26,6 +26,8 @@ export interface ReplicaStatus {
   readonly commitIndex: LogIndex
   /** The highest log index that the state machine has applied. */
   readonly appliedIndex: LogIndex
+  /** Present above 1: the `machineVersion` that this member's applied state requires. */
+  readonly machineVersion?: number
   /** The index of the first entry in the log. */
   readonly firstIndex: LogIndex
   /** The index of the last entry in the log. */

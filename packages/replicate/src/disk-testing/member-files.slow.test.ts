@@ -46,8 +46,13 @@ it.each([1, 2, 3, 4])('a machine on real files survives crashes, a wipe and a ne
 
 it.each([1, 2, 3, 4, 5, 6])('with exactlyOnce, each command takes effect once through crashes and a wipe (seed %i)', async (seed) => {
   const fingerprint = (machine: { query(query: 'sum'): number }): string => String(machine.query('sum'))
-  const cluster = await testCluster({ seed, open: (directory) => new FileSum(directory), fingerprint, snapshots, exactlyOnce: true })
+  const open = (directory: string): FileSum => {
+    const machine = new FileSum(directory)
+    return seed % 2 === 0 ? machine : Object.assign(machine, { machineVersion: 2, stateFingerprint: () => fingerprint(machine) })
+  }
+  const cluster = await testCluster({ seed, open, fingerprint, snapshots, exactlyOnce: true })
   onTestFinished(() => cluster.close())
+  await cluster.propose(Uint8Array.of(0))
   const sums: number[] = []
   for (let round = 0; round < 8; round++) {
     const leader = await cluster.leader()

@@ -12,6 +12,8 @@ type Open = (directory: string, member: number) => DiskStateMachine | Promise<Di
 /** A machine as the simulation calls it. A crashed member's calls never reach it. */
 class AwaitedMachine implements DiskStateMachine {
   readonly durable: DiskState
+  readonly machineVersion: number
+  readonly stateFingerprint?: () => Promise<string>
   readonly #own: DiskStateMachine
   readonly #life: Life
   readonly #calls: RealCalls
@@ -22,6 +24,9 @@ class AwaitedMachine implements DiskStateMachine {
     this.#own = own
     this.#life = life
     this.#calls = calls
+    this.machineVersion = own.machineVersion ?? 1
+    const fingerprint = own.stateFingerprint?.bind(own)
+    if (fingerprint !== undefined) this.stateFingerprint = () => this.#call('stateFingerprint', fingerprint)
     this.durable = { appliedIndex: own.durable.appliedIndex, flush: () => this.#call('flush', () => own.durable.flush()).then(onFlushed) }
   }
 
@@ -57,6 +62,10 @@ class AwaitedMachine implements DiskStateMachine {
     // Read them first, because the simulated disk needs virtual time, which stands still during the call.
     const all = await chunksOf(chunks)
     await this.#call('restore', () => this.#own.restore(streamOf(all), index))
+  }
+
+  commandVersion(command: Uint8Array): number | undefined {
+    return this.#own.commandVersion?.(command)
   }
 
   wantsSnapshot(): boolean {

@@ -1,7 +1,7 @@
 /** Combines the replicated alarms with those that this member derives itself. */
 import type { AlarmDetail } from '@balsa/kv'
 import type { KvStats } from '@balsa/machine/internal'
-import type { Divergence } from '../background/divergence-watch.js'
+import type { Divergence } from '@balsa/raft/internal'
 
 export interface AlarmSources {
   readonly stats: Pick<KvStats, 'noSpace' | 'alarms'>

@@ -1,8 +1,7 @@
 import type { MembershipRole, MemberStatus, MemberSummary } from '@balsa/kv'
 import type { KvStats } from '@balsa/machine/internal'
 import { type Configuration, formatId, type MemberId, type ReplicaStatus } from '@balsa/raft'
-import { roleOf } from '@balsa/raft/internal'
-import type { Divergence } from '../background/divergence-watch.js'
+import { roleOf, type Divergence } from '@balsa/raft/internal'
 import type { Readiness } from './readiness.js'
 
 export interface StatusParts {

@@ -7,7 +7,9 @@ import type { Entry, LogIndex, SnapshotMeta, Term } from '../../base/types.js'
 import { copyOfBatch } from '../command-copies.js'
 import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
 import type { ConsensusCore } from '../consensus-core.js'
-import { isOnDisk, refuseReference } from './disk-machine.js'
+import { isVersionMark, MachineVersion } from '../versions/machine-version.js'
+import { isOnDisk } from './disk-machine.js'
+import { restoreMachine } from './restore-machine.js'
 import { machineFailure } from './machine-failure.js'
 import type { ProposalTable } from '../calls/proposals.js'
 
@@ -90,6 +92,11 @@ export class ApplyLoop<Result> {
   beforeApply: ((last: LogPosition) => void) | null = null
   /** Called with the number of commands that a call of `apply` has applied, and its duration. */
   afterApply: ApplyListener | null = null
+  /** Called when a version mark is applied, unless the same batch has a later one. The state stays unchanged until the promise resolves. */
+  atMark: ((index: LogIndex) => Promise<void> | null) | null = null
+  /** Called after each batch, with its entries and a result for each command. Marks, and the commands of a witness, have no results. */
+  readonly listeners: ((entries: readonly Entry[], results: readonly Result[]) => void)[] = []
+  readonly version: MachineVersion
   readonly #core: ConsensusCore
   readonly #storage: Storage
   readonly #machine: StateMachine<Result>
@@ -129,11 +136,13 @@ export class ApplyLoop<Result> {
     readonly limits: ApplyLimits
     readonly hooks: ApplyHooks
     readonly copiesCommands?: boolean
+    readonly version?: MachineVersion | undefined
     /** The last entry that the state machine has already applied. */
     readonly start: LogPosition
     /** How far the local log is synced. Only a state on disk needs it. */
     readonly durableEnd?: { readonly index: number } | null
   }) {
+    this.version = options.version ?? new MachineVersion()
     this.#core = options.core
     this.#copiesCommands = options.copiesCommands ?? true
     this.#storage = options.storage
@@ -261,7 +270,27 @@ export class ApplyLoop<Result> {
     })
   }
 
+  /** Applies the entries before the first version mark, or else that mark. */
   #apply(entries: readonly Entry[]): void {
+    const markAt = this.#core.isWitness ? -1 : entries.findIndex(isVersionMark)
+    if (markAt < 0) return this.#applyCommands(entries)
+    this.#rest = entries.slice(Math.max(1, markAt))
+    if (markAt > 0) this.#applyCommands(entries.slice(0, markAt))
+    else this.#applyMark(entries[0] as Entry)
+  }
+
+  #applyMark(mark: Entry): void {
+    invariant(mark.index === this.#position.index + 1, 'entries are applied in order, without a gap', { index: mark.index })
+    this.#requireAll([mark])
+    this.version.read(mark.payload)
+    this.beforeApply?.(mark)
+    this.#enter('applying')
+    const work = this.#rest.some(isVersionMark) ? null : (this.atMark?.(mark.index) ?? null)
+    if (work === null) this.#applied([mark], [])
+    else this.#await(work, () => this.#applied([mark], []))
+  }
+
+  #applyCommands(entries: readonly Entry[]): void {
     const commands = this.#commandsOf(entries)
     this.beforeApply?.(entries.at(-1) ?? this.#position)
     this.#enter('applying')
@@ -317,7 +346,7 @@ export class ApplyLoop<Result> {
       index++
       invariant(entry.index === index, 'entries are applied in order, without a gap', { index: entry.index, expected: index })
       if (entry.type === EntryType.command) {
-        requireSessionSupport(this.#machine, entry.payload)
+        if (!isVersionMark(entry)) requireSessionSupport(this.#machine, entry.payload)
         // Convert to a plain Uint8Array: the leader may hold the caller's Buffer, and all state machines must see the same type.
         commands.push({ index: entry.index, term: entry.term, timeMs: entry.timeMs, command: plainBytes(entry.payload) })
       }
@@ -346,7 +375,10 @@ export class ApplyLoop<Result> {
     invariant(last !== undefined, 'a batch is never empty')
     this.#before = positionOf(entries[entries.length - 2]) ?? this.#position
     this.#position = { index: last.index, term: last.term, timeMs: last.timeMs }
-    this.#finishBatch(() => this.#hooks.applied(last.index, bytes))
+    this.#finishBatch(() => {
+      this.#hooks.applied(last.index, bytes)
+      for (const listener of this.listeners) listener(entries, results)
+    })
   }
 
   /** Resolves the proposals that wait for these entries, if there are any. */
@@ -396,7 +428,7 @@ export class ApplyLoop<Result> {
   async #replaceState(meta: SnapshotMeta): Promise<void> {
     this.beforeApply?.(meta)
     this.#enter('restoring')
-    await restoreMachine(this.#machine, this.#storage, meta, () => this.#stopped)
+    await restoreMachine(this.#machine, this.#storage, meta, () => this.#stopped, this.version)
   }
 
   #restored(meta: SnapshotMeta): void {
@@ -438,43 +470,4 @@ function positionOf(entry: Entry | undefined): LogPosition | null {
 
 function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof (value as { readonly then?: unknown } | null | undefined)?.then === 'function'
-}
-
-async function* empty(): AsyncGenerator<Uint8Array> {}
-
-/** Replaces the machine's whole state by the snapshot, or by the empty state. Errors: STATE_MACHINE_FAILED, CORRUPT (fatal). */
-export async function restoreMachine(
-  machine: StateMachine,
-  storage: Storage,
-  meta: SnapshotMeta | null,
-  isStopped: () => boolean,
-): Promise<void> {
-  const chunks = meta === null ? empty() : storage.snapshots.readState(meta)
-  let broken: unknown = null
-  async function* checked(): AsyncGenerator<Uint8Array> {
-    try {
-      let isFirst = true
-      for await (const chunk of chunks) {
-        if (isFirst) {
-          requireSessionSupport(machine, chunk)
-          refuseReference(machine, chunk)
-        }
-        isFirst = false
-        if (isStopped()) throw new BalsaError('STOPPED', 'the replica stops')
-        yield chunk
-      }
-    } catch (error) {
-      broken = error
-      throw error
-    }
-  }
-  try {
-    await (isOnDisk(machine) ? machine.restore(checked(), meta?.index) : machine.restore(checked()))
-  } catch (error) {
-    // A storage error is the root cause, so prefer it to the state machine's.
-    throw broken instanceof BalsaError ? broken : machineFailure('restore', error)
-  }
-  // Fail even if the state machine swallowed the stream's error, because its state is incomplete.
-  if (broken !== null) throw broken instanceof BalsaError ? broken : machineFailure('restore', broken)
-  if (meta !== null) await machine.durable?.flush(meta.index)
 }

@@ -3,9 +3,11 @@ import { type BalsaError, invariant } from '../../base/errors.js'
 import type { Storage } from '../../log/storage.js'
 import type { StateMachine } from '../../ports/state-machine.js'
 import { asIndex, EntryType } from '../../base/types.js'
-import { type LogPosition, restoreMachine, START } from './apply-loop.js'
+import { isVersionMark, type MachineVersion } from '../versions/machine-version.js'
+import { type LogPosition, START } from './apply-loop.js'
 import { resumeOnDisk } from './disk-headers.js'
 import { isOnDisk } from './disk-machine.js'
+import { restoreMachine } from './restore-machine.js'
 
 const READ_BYTES = 64 * 1024
 
@@ -16,7 +18,7 @@ const READ_BYTES = 64 * 1024
  * A durable state is never ahead of its log (DurableState.logDurable), and the log is compacted only up to what is durable in the state. If
  * either rule is broken, one of the two was replaced by another copy, and neither can be trusted.
  */
-export async function startMachine(machine: StateMachine, storage: Storage): Promise<LogPosition> {
+export async function startMachine(machine: StateMachine, storage: Storage, version: MachineVersion): Promise<LogPosition> {
   const { snapshot, lastIndex } = storage.recovered
   const stored = machine.durable?.appliedIndex ?? 0
   const below = snapshot ?? START
@@ -26,10 +28,10 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
   // Report the log's end first: a restore ends with a flush, which waits for that report.
   machine.durable?.logDurable(lastIndex)
   if (machine.durable === undefined || machine.durable === null || held < below.index) {
-    await restoreMachine(machine, storage, snapshot, () => false)
+    await restoreMachine(machine, storage, snapshot, () => false, version)
     return { index: below.index, term: below.term, timeMs: below.timeMs }
   }
-  if (isOnDisk(machine)) await resumeOnDisk(machine, storage, asIndex(held))
+  if (isOnDisk(machine)) await resumeOnDisk(machine, storage, asIndex(held), version)
   if (held === below.index) return { index: below.index, term: below.term, timeMs: below.timeMs }
   const index = asIndex(held)
   const [entry] = await storage.readEntries(index, index, 1)
@@ -41,7 +43,10 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
 async function lacksNoCommand(storage: Storage, stored: number, index: number): Promise<boolean> {
   if (stored >= index) return false
   const entries = await storage.readEntries(asIndex(stored + 1), asIndex(index), READ_BYTES)
-  return entries.length === index - stored && entries.every(({ type }) => type === EntryType.noop || type === EntryType.configuration)
+  return (
+    entries.length === index - stored &&
+    entries.every((entry) => entry.type === EntryType.noop || entry.type === EntryType.configuration || isVersionMark(entry))
+  )
 }
 
 function aheadOfLog(held: number, lastIndex: number): BalsaError {

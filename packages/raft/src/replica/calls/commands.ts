@@ -9,7 +9,8 @@ import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
 import { SessionMachine } from '../sessions/session-machine.js'
 import { SessionProposer } from '../sessions/session-proposer.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
-import { isBytes, type ProposeOptions, stopped } from './calls.js'
+import { VersionGate } from '../versions/version-gate.js'
+import { type CallOptions, isBytes, type ProposeOptions, stopped } from './calls.js'
 import type { Proposed, Started } from './proposals.js'
 import type { Waits } from './waits.js'
 
@@ -17,6 +18,9 @@ interface Parts {
   readonly clock: Clock
   readonly random: Random
   readonly machine: StateMachine
+  /** The application's own state machine, which `machine` may wrap. */
+  readonly program: Pick<StateMachine, 'commandVersion'>
+  readonly readIndex: (options: CallOptions) => Promise<unknown>
   readonly driver: Driver<unknown>
   readonly waits: Waits
   readonly options: ResolvedReplicaOptions
@@ -33,6 +37,7 @@ function reservedPrefix(command: Uint8Array): Promise<never> | null {
 
 /** Takes the application's commands to the log: directly, through the leader, or through a session. */
 export class Commands<Result> {
+  readonly gate: VersionGate
   readonly #parts: Parts
   /** Retries commands for `exactlyOnce`. Null if that option is off. */
   readonly #session: SessionProposer<Result> | null = null
@@ -40,6 +45,7 @@ export class Commands<Result> {
   constructor(parts: Parts) {
     const { machine, driver, waits, options } = parts
     this.#parts = parts
+    this.gate = new VersionGate({ ...parts, submit: (command, call) => this.#submit(command, call) })
     if (!(machine instanceof SessionMachine)) return
     this.#session = new SessionProposer<Result>({
       ...parts,
@@ -51,12 +57,27 @@ export class Commands<Result> {
   }
 
   propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
+    const admitted = isBytes(command) ? this.gate.admit(command, options) : null
+    if (admitted === null) return this.#propose(command, options)
+    const copy = copyOfCommand(command)
+    const endMs = this.#parts.clock.now() + (options?.timeoutMs ?? Infinity)
+    return admitted.then(() => this.#propose(copy, { ...options, untilMs: Math.min(options?.untilMs ?? Infinity, endMs) }))
+  }
+
+  #propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
     if (this.#session === null || !isBytes(command)) return reservedPrefix(command) ?? this.#submit(this.#own(command), options)
     const forward = !this.#parts.driver.core.isWitness && (options?.forward ?? this.#parts.options.forwarding)
     return this.#session.propose(command, { ...options, forward })
   }
 
   start(command: Uint8Array): Promise<Started> {
+    const admitted = isBytes(command) ? this.gate.admit(command, {}) : null
+    if (admitted === null) return this.#start(command)
+    const copy = copyOfCommand(command)
+    return admitted.then(() => this.#start(copy))
+  }
+
+  #start(command: Uint8Array): Promise<Started> {
     const { driver, isRunning } = this.#parts
     if (!isRunning()) return Promise.reject(stopped(driver.stopCause))
     const started = reservedPrefix(command) ?? driver.proposals.addStart(this.#own(command))

@@ -5,7 +5,7 @@ import { type CallOptions, type CancelReason, stopped } from './calls.js'
 import type { Driver } from '../driver.js'
 
 /** A state that {@link Replica.waitFor} can wait for. */
-export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up' | { readonly voter: string }
+export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up' | { readonly voter: string } | { readonly index: number }
 
 interface WaitHost {
   readonly clock: Clock
@@ -27,7 +27,10 @@ export class Waits {
 
   async waitFor(condition: WaitCondition, options: CallOptions): Promise<void> {
     const { core } = this.#driver
-    if (typeof condition === 'object' && typeof condition?.voter === 'string') return this.#untilVoter(condition.voter, options)
+    if (typeof condition === 'object' && condition !== null) {
+      if ('index' in condition) return this.#untilApplied(condition.index, options)
+      if (typeof condition.voter === 'string') return this.#untilVoter(condition.voter, options)
+    }
     switch (condition) {
       case 'leader-known':
         return this.until(() => core.leaderId !== null, options)
@@ -37,7 +40,7 @@ export class Waits {
         return this.untilCaughtUp(this.#absolute(options))
       default:
         throw new BalsaError('INVALID', `waitFor: unknown condition ${JSON.stringify(condition)}`, {
-          hint: 'Use leader-known, is-leader, caught-up or { voter: name }.',
+          hint: 'Use leader-known, is-leader, caught-up, { index } or { voter: name }.',
         })
     }
   }
@@ -54,6 +57,13 @@ export class Waits {
       listedAtIndex = votes ? Math.min(listedAtIndex, core.lastIndex) : Infinity
       return core.commitIndex >= listedAtIndex
     }, options)
+  }
+
+  #untilApplied(index: number, options: CallOptions): Promise<void> {
+    const { applyLoop } = this.#driver
+    if (!Number.isSafeInteger(index) || index < 0)
+      throw new BalsaError('INVALID', `waitFor: index must be a log index, not ${String(index)}`)
+    return this.until(() => applyLoop.appliedIndex >= index && applyLoop.readable, options)
   }
 
   async untilCaughtUp(options: CallOptions): Promise<void> {

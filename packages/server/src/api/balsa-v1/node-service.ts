@@ -116,6 +116,8 @@ export class NodeService {
         return { case: 'transfer', value: { target: toPublicId(event.target), reason: event.reason, outcome: OUTCOMES[event.outcome] } }
       case 'overflow':
         return { case: 'overflow', value: { lost: event.lost } }
+      case 'applied':
+      case 'divergence':
       case 'truncated':
       case 'fatal':
         return null

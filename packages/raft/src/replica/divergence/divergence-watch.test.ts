@@ -1,14 +1,16 @@
-import type { AdminAnswer, HashMark } from '@balsa/machine/internal'
-import { asMemberId, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
+import { BalsaError } from '../../base/errors.js'
+import { asMemberId } from '../../base/types.js'
+import { ManualClock } from '../../testing/memory/manual-clock.js'
+import { SeededRandom } from '../../testing/memory/seeded-random.js'
 import { describe, expect, it } from 'vitest'
-import { DivergenceWatch } from './divergence-watch.js'
+import { type Checkpoint, DivergenceWatch } from './divergence-watch.js'
 
-const mark = (index: number, hash: string): HashMark => ({ index, hash })
+const mark = (index: number, hash: string): Checkpoint => ({ index, hash })
 
 /** Creates a DivergenceWatch for member 1 of `size` members. The other members respond with their entry in `answers`. */
-function watch(size: number, marks: readonly HashMark[]) {
+function watch(size: number, marks: readonly Checkpoint[]) {
   const clock = new ManualClock()
-  const answers = new Map<string, readonly HashMark[] | 'silent'>()
+  const answers = new Map<string, readonly Checkpoint[] | 'silent'>()
   const lines: { readonly level: string; readonly fields: object; readonly text: string }[] = []
   const write = (level: string) => (fields: object, text: string) => void lines.push({ level, fields, text })
   const ids = Array.from({ length: size - 1 }, (_, at) => at + 2)
@@ -18,16 +20,16 @@ function watch(size: number, marks: readonly HashMark[]) {
   const watched = new DivergenceWatch({
     clock,
     random: new SeededRandom(1),
-    logger: { error: write('error'), warn: write('warn'), info: write('info') },
+    logger: { error: write('error'), info: write('info') },
     everyMs: 5000,
     others: () => [...members].map((id) => ({ id: asMemberId(id), name: `n${id}` })),
     marks: () => own.marks,
     isMajority: (voters, withSelf) => 2 * (voters.length + Number(withSelf)) > members.size + 1,
     onVerdict: ({ suspect }) => void verdicts.push(suspect),
-    ask: (id): Promise<AdminAnswer> => {
+    ask: (id) => {
       const answer = answers.get(`c:${id}`) ?? marks
       if (answer === 'silent') return Promise.reject(new BalsaError('UNAVAILABLE', 'unreachable'))
-      return Promise.resolve({ type: 'stateHashes', memberId: id, marks: answer })
+      return Promise.resolve(answer)
     },
   })
   return { watched, clock, answers, lines, members, own, verdicts }

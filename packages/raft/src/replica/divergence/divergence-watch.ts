@@ -5,11 +5,17 @@
  * A member is wrong if a majority of the voters that hold data agree with each other and differ from it. Merely differing from most members
  * is not enough: if all states differed, every member would discard its own state.
  */
-import type { AdminAnswer, HashMark } from '@balsa/machine/internal'
-import { BalsaError, type Clock, formatId, type MemberId, type Random, type Timer } from '@balsa/raft'
-import type { Logger } from '@balsa/raft/internal'
+import { BalsaError, invariant } from '../../base/errors.js'
+import { type Configuration, formatId, type MemberId } from '../../base/types.js'
+import type { Clock, Random, Timer } from '../../ports/clock.js'
 
-export interface OtherMember {
+/** The hash of a member's state at a log index. */
+export interface Checkpoint {
+  readonly index: number
+  readonly hash: string
+}
+
+interface OtherMember {
   readonly id: MemberId
   readonly name: string
 }
@@ -17,17 +23,17 @@ export interface OtherMember {
 export interface DivergenceWatchOptions {
   readonly clock: Clock
   readonly random: Random
-  readonly logger: Pick<Logger, 'error' | 'warn' | 'info'>
-  /** The mean interval between comparisons. */
-  readonly everyMs: number
+  readonly logger?: Record<'error' | 'info', (fields: object, message: string) => void>
+  /** The mean interval between comparisons. Null if the owner calls `check` itself. */
+  readonly everyMs: number | null
   /** The other members that hold data. */
   readonly others: () => readonly OtherMember[]
   /** Whether the members `ids`, plus this member if `withSelf`, form a majority of the voters that hold data. */
   readonly isMajority: (ids: readonly MemberId[], withSelf: boolean) => boolean
   /** This member's hash checkpoints. */
-  readonly marks: () => readonly HashMark[]
-  /** Fetches the hashes of another member. Rejects if it does not respond in time. */
-  readonly ask: (id: MemberId) => Promise<AdminAnswer>
+  readonly marks: () => readonly Checkpoint[]
+  /** Fetches the hashes of another member, or null if they cannot be compared. Rejects if it does not respond in time. */
+  readonly ask: (id: MemberId) => Promise<Marks | null>
   /** Called when a divergence is found, and when its suspect changes. */
   readonly onVerdict: (divergence: Divergence) => void
 }
@@ -49,7 +55,7 @@ const REPEAT_MS = 10 * 60_000
 /** While no majority can decide which member is wrong, the comparison interval is divided by this factor. */
 const UNDECIDED_SPEEDUP = 5
 
-type Marks = readonly HashMark[]
+type Marks = readonly Checkpoint[]
 
 /** Returns the checkpoints that both lists have, by ascending index. Each hash covers all earlier checkpoints. */
 function common(ours: Marks, theirs: Marks): { readonly index: number; readonly ours: string; readonly theirs: string }[] {
@@ -108,18 +114,23 @@ export class DivergenceWatch {
     return { suspect, members: [...this.#differing.keys()], text: `the state differs from that of ${members}: ${ADVICE[suspect]}` }
   }
 
+  /** Whether a majority, with this member, has agreed at `index` or later. */
+  isConfirmedAt(index: number): boolean {
+    const withUs = [...this.#agreeing].filter(([, agreedIndex]) => agreedIndex >= index).map(([id]) => id)
+    return this.#options.isMajority(withUs, true)
+  }
+
   get #suspect(): Suspect {
     if (this.#isOutvoted) return 'this'
     const sinceIndex = Math.min(...[...this.#differing.values()].map((difference) => difference.sinceIndex))
-    const withUs = [...this.#agreeing].filter(([, index]) => index >= sinceIndex).map(([id]) => id)
-    return this.#options.isMajority(withUs, true) ? 'other' : 'unknown'
+    return this.isConfirmedAt(sinceIndex) ? 'other' : 'unknown'
   }
 
   /** Schedules the next comparison with jitter, so that members that started together do not compare at the same moment. */
   #schedule(): void {
     const { clock, random, everyMs } = this.#options
     this.#timer?.cancel()
-    if (this.#stopped) return
+    if (this.#stopped || everyMs === null) return
     const meanMs = this.#reported === 'unknown' ? everyMs / UNDECIDED_SPEEDUP : everyMs
     this.#timer = clock.setTimer(meanMs * (0.5 + random.next()), () => void this.check())
   }
@@ -164,10 +175,9 @@ export class DivergenceWatch {
     if (hasChanged && current !== null) this.#options.onVerdict(current)
   }
 
-  async #marksOf(other: OtherMember): Promise<readonly HashMark[] | null> {
+  async #marksOf(other: OtherMember): Promise<readonly Checkpoint[] | null> {
     try {
-      const answer = await this.#options.ask(other.id)
-      return answer.type === 'stateHashes' ? answer.marks : null
+      return await this.#options.ask(other.id)
     } catch (error) {
       if (error instanceof BalsaError) return null
       throw error
@@ -175,13 +185,13 @@ export class DivergenceWatch {
   }
 
   /** Records whether another member's hash equals this member's at their newest common checkpoint. That hash covers all earlier entries. */
-  #compare({ id, name }: OtherMember, marks: readonly HashMark[]): void {
+  #compare({ id, name }: OtherMember, marks: readonly Checkpoint[]): void {
     const newest = common(this.#options.marks(), marks).at(-1)
     if (newest === undefined) return
     const { index } = newest
     const known = this.#differing.get(id)
     if (newest.ours === newest.theirs) {
-      if (known !== undefined) this.#options.logger.info({ peer: formatId(id), name, index }, 'the states of the members agree again')
+      if (known !== undefined) this.#options.logger?.info({ peer: formatId(id), name, index }, 'the states of the members agree again')
       this.#differing.delete(id)
       this.#agreeing.set(id, index)
     } else {
@@ -203,12 +213,35 @@ export class DivergenceWatch {
       if (!isNewVerdict && nowMs - difference.loggedAtMs < REPEAT_MS) continue
       difference.loggedAtMs = nowMs
       const { name, index, ours, theirs } = difference
-      this.#options.logger.error(
+      this.#options.logger?.error(
         { peer: formatId(id), name, index, ours, theirs, suspect },
         `DIVERGED: the states of this member and ${name} differ although their logs are equal: ${ADVICE[suspect]}`,
       )
     }
   }
+}
+
+/** The options that follow from the membership of member `own`. */
+export function amongMembers(own: MemberId, configuration: () => Configuration): Pick<DivergenceWatchOptions, 'others' | 'isMajority'> {
+  return {
+    others: () => {
+      const { members, witnesses } = configuration()
+      return members.filter(({ id }) => id !== own && !witnesses.includes(id))
+    },
+    isMajority: (ids, withSelf) => {
+      // A majority against this member makes it discard its log and state.
+      invariant(!ids.includes(own), 'a member does not count as its own peer', { ids })
+      return isDataMajority(configuration(), withSelf ? [own, ...ids] : ids)
+    },
+  }
+}
+
+function isDataMajority({ voters, votersOutgoing, witnesses }: Configuration, ids: readonly MemberId[]): boolean {
+  const holds = (set: readonly MemberId[]): boolean => {
+    const withData = set.filter((id) => !witnesses.includes(id))
+    return 2 * withData.filter((id) => ids.includes(id)).length > withData.length
+  }
+  return holds(voters) && (votersOutgoing.length === 0 || holds(votersOutgoing))
 }
 
 /** Throws CORRUPT if a majority contradicts this member's state. */
