@@ -30,19 +30,27 @@ const DISABLED_FLAGS = ['--memory-reducer', '--flush-bytecode']
  */
 const FREED_CHUNK_BYTES: number = 31 * 1024 * 1024
 
+/**
+ * V8 scavenges for the sake of dead buffers only once they exceed four times this flag's value in MiB. In V8 13 (Node.js 24) the default
+ * is so high that a full collection, which 64 MiB of buffers trigger, always comes first. The young generation keeps its size, because the
+ * heap is already configured. Earlier releases do not need the flag, and Node.js 26 lacks it.
+ */
+const BUFFER_SCAVENGE = { flag: '--scavenger-max-new-space-capacity-mb', value: 4, v8Major: 13 }
+
 /** The V8 flags to set, leaving out those that the command line already sets. */
-export function heapFlags(execArgv: readonly string[], cores: number): readonly string[] {
+export function heapFlags(execArgv: readonly string[], cores: number, v8Major: number): readonly string[] {
   const chosen = execArgv.map((argument) => argument.replaceAll('_', '-').replace(/^--no-?/, '--'))
   const isFree = (flag: string): boolean => !chosen.some((argument) => argument.startsWith(flag))
   const flags: string[] = []
   if (isFree(GROWING)) flags.push(`${GROWING}=${GROWTH_PERCENT}`)
   if (cores <= FEW_CORES && isFree(PARALLEL)) flags.push('--no-parallel-scavenge')
+  if (v8Major === BUFFER_SCAVENGE.v8Major && isFree(BUFFER_SCAVENGE.flag)) flags.push(`${BUFFER_SCAVENGE.flag}=${BUFFER_SCAVENGE.value}`)
   return [...flags, ...DISABLED_FLAGS.filter(isFree).map((flag) => flag.replace('--', '--no-'))]
 }
 
 /** Tunes V8 and malloc for fewer GC pauses and page faults. This affects the whole process, so the library never calls it. */
 export function tuneHeap(): void {
-  for (const flag of heapFlags(process.execArgv, availableParallelism())) setFlagsFromString(flag)
+  for (const flag of heapFlags(process.execArgv, availableParallelism(), Number.parseInt(process.versions.v8, 10))) setFlagsFromString(flag)
   // The buffer is unreferenced, so the first young-generation collection frees it.
   Buffer.allocUnsafeSlow(FREED_CHUNK_BYTES)
 }
