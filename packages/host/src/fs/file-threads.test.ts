@@ -1,10 +1,11 @@
+import { execFileSync } from 'node:child_process'
 import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { fileSystemConformance } from '@balsa/raft/conformance'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 import { newDirectory } from '../storage/disk-backend.test-support.js'
-import { FileThreads } from './file-threads.js'
+import { FileThreads, poolThreadsBesideLookups } from './file-threads.js'
 import { fileSystemOn } from './node-file-system.js'
 
 /** Creates a file and syncs it, which starts a thread. */
@@ -23,8 +24,8 @@ function watchWorkers(): Worker[] {
   return workers
 }
 
-describe('NodeFileSystem on its own threads conforms to FileSystem', () => {
-  const threads = new FileThreads()
+describe.each([0, 2])('NodeFileSystem on its own threads and %i of the pool conforms to FileSystem', (poolThreads) => {
+  const threads = new FileThreads({ poolThreads })
   const release = threads.hold()
   afterAll(release)
   const fixture = async () => {
@@ -86,18 +87,41 @@ it('reports a failed fsync with its code', async () => {
 })
 
 it("uses Node's pool if no thread can start", async () => {
-  const [threads, directory] = [new FileThreads('throw new Error()'), await newDirectory()]
+  const [threads, directory] = [new FileThreads({ source: 'throw new Error()' }), await newDirectory()]
   onTestFinished(threads.hold())
   await (await syncedFile(threads, directory)).close()
   expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('abc')
 })
 
 it('rejects an fsync whose thread exits, instead of retrying it', async () => {
-  const threads = new FileThreads(
-    `const { parentPort, workerData } = require('node:worker_threads'); parentPort.postMessage(null); Atomics.wait(workerData, 0, 0)`,
-  )
+  const threads = new FileThreads({
+    source: `const { parentPort, workerData } = require('node:worker_threads'); parentPort.postMessage(null); Atomics.wait(workerData, 0, 0)`,
+  })
   onTestFinished(threads.hold())
   const descriptor = await threads.calls.open(join(await newDirectory(), 'file'), constants.O_CREAT | constants.O_RDWR, 0o600)
   await expect(threads.calls.fdatasync(descriptor)).rejects.toMatchObject({ code: 'ECANCELED' })
   closeSync(descriptor)
+})
+
+it('counts only on the threads of the pool that DNS lookups cannot occupy', () => {
+  const counts = Object.fromEntries(['1', '2', '5', '16', 'many'].map((size) => [size, poolThreadsBesideLookups(size)]))
+  expect(counts).toEqual({ 1: 0, 2: 1, 5: 2, 16: 8, many: 0 })
+  expect(poolThreadsBesideLookups(undefined)).toBe(2)
+})
+
+it('starts a thread only when its share of the pool is busy', async ({ skip }) => {
+  skip(process.platform === 'win32', 'Windows has no FIFOs')
+  const [threads, directory, workers] = [new FileThreads({ poolThreads: 1 }), await newDirectory(), watchWorkers()]
+  onTestFinished(threads.hold())
+  const handle = await syncedFile(threads, directory)
+  expect(workers).toEqual([])
+  execFileSync('mkfifo', [join(directory, 'fifo')])
+  const fifo = openSync(join(directory, 'fifo'), 'r+')
+  onTestFinished(() => closeSync(fifo))
+  const hung = threads.calls.read(fifo, new Uint8Array(1), -1)
+  await handle.datasync()
+  expect(workers).toHaveLength(1)
+  writeSync(fifo, 'x')
+  expect(await hung).toBe(1)
+  await handle.close()
 })

@@ -4,10 +4,14 @@
  *
  * The threads exist only while a data directory is open. The first starts with the first call, and more start when calls have to wait.
  * Without an open directory, and where workers cannot start, the calls go to Node's pool.
+ *
+ * In a process without an application, the part of Node's pool that DNS lookups cannot occupy takes the place of the first threads. It
+ * hands a call over and back with less CPU time, and needs no JavaScript heap.
  */
 import { closeSync, openSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import { hasRoomForThread, SMALL_CODE_RANGE_MB } from '../runtime/address-space.js'
+import { ownsProcess } from '../runtime/own-process.js'
 import { isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, POOL_CALLS } from './file-calls.js'
 
@@ -64,7 +68,7 @@ interface Job {
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
   /** Makes the call in Node's pool instead. */
-  readonly fallBack: () => void
+  readonly inPool: () => Promise<unknown>
   result?: Promise<unknown>
 }
 
@@ -79,13 +83,16 @@ export class FileThreads {
   readonly #source: string
   readonly #threads = new Set<Thread>()
   readonly #queue: Job[] = []
+  readonly #poolThreads: number
+  readonly #inPool = new Set<Job>()
   #holders = 0
   #callCount = 0
   #cannotStart = false
   #growth: ReturnType<typeof setTimeout> | null = null
 
-  /** Tests can replace the threads' code through `source`. */
-  constructor(source = THREAD_SOURCE) {
+  /** Up to `poolThreads` calls at a time run in Node's pool. Tests can replace the threads' code through `source`. */
+  constructor({ poolThreads = 0, source = THREAD_SOURCE } = {}) {
+    this.#poolThreads = poolThreads
     this.#source = source
   }
 
@@ -113,7 +120,7 @@ export class FileThreads {
       close: async (descriptor) => {
         // Wait for pending calls, which could otherwise hit the next file that reuses this descriptor.
         await Promise.allSettled(this.#callsOn(descriptor))
-        return this.#threads.size > 0 ? closeSync(descriptor) : POOL_CALLS.close(descriptor)
+        return this.#threads.size + this.#poolThreads > 0 ? closeSync(descriptor) : POOL_CALLS.close(descriptor)
       },
       read: async (descriptor, into, position) => {
         const inPool = (): Promise<number> => POOL_CALLS.read(descriptor, into, position)
@@ -138,6 +145,7 @@ export class FileThreads {
 
   /** Starts the first thread if a data directory is open. */
   #hasThread(): boolean {
+    if (this.#poolThreads > 0) return this.#holders > 0
     if (this.#threads.size === 0 && this.#holders > 0) this.#start()
     return this.#threads.size > 0
   }
@@ -147,7 +155,7 @@ export class FileThreads {
     this.#callCount++
     let job!: Job
     const result = new Promise<Result>((resolve, reject) => {
-      job = { message, resolve: resolve as Job['resolve'], reject, fallBack: () => resolve(inPool()) }
+      job = { message, resolve: resolve as Job['resolve'], reject, inPool }
       this.#queue.push(job)
       this.#dispatch()
     })
@@ -157,11 +165,12 @@ export class FileThreads {
 
   /** The results of the calls on this descriptor that are queued or running. */
   #callsOn(descriptor: number): Promise<unknown>[] {
-    const jobs = [...this.#queue, ...[...this.#threads].map(({ job }) => job)]
+    const jobs = [...this.#queue, ...this.#inPool, ...[...this.#threads].map(({ job }) => job)]
     return jobs.flatMap((job) => (job !== null && job !== 'starting' && job.message[1] === descriptor ? (job.result ?? []) : []))
   }
 
   #dispatch(): void {
+    while (this.#inPool.size < this.#poolThreads && this.#queue.length > 0) this.#runInPool(this.#queue.shift() as Job)
     for (const thread of this.#threads) {
       const job = thread.job === null ? this.#queue.shift() : undefined
       if (job !== undefined) give(thread, job)
@@ -169,13 +178,25 @@ export class FileThreads {
     if (this.#queue.length === 0) {
       if (this.#growth !== null) clearTimeout(this.#growth)
       this.#growth = null
-    } else if (this.#threads.size < MAX_THREADS && ![...this.#threads].some(({ job }) => job === 'starting')) {
+    } else if (this.#threads.size + this.#poolThreads < MAX_THREADS && ![...this.#threads].some(({ job }) => job === 'starting')) {
       const waitMs = this.#callCount <= FIRST_CALLS.count ? FIRST_CALLS.growAfterMs : GROW_AFTER_MS
       this.#growth ??= setTimeout(() => {
         this.#growth = null
         this.#start()
       }, waitMs)
     }
+  }
+
+  #runInPool(job: Job): void {
+    const ended = (): void => {
+      this.#inPool.delete(job)
+      this.#dispatch()
+      if (this.#holders === 0) void this.#stopIfUnused()
+    }
+    this.#inPool.add(job)
+    const result = job.inPool()
+    result.then(ended, ended)
+    result.then(job.resolve, job.reject)
   }
 
   #start(): void {
@@ -213,7 +234,7 @@ export class FileThreads {
     this.#cannotStart = true
     if (thread.job !== null && thread.job !== 'starting')
       thread.job.reject(Object.assign(new Error('the thread ended'), { code: 'ECANCELED' }))
-    if (this.#threads.size === 0) for (const job of this.#queue.splice(0)) job.fallBack()
+    if (this.#threads.size === 0) for (const job of this.#queue.splice(0)) this.#runInPool(job)
     this.#dispatch()
   }
 
@@ -237,8 +258,15 @@ function give(thread: Thread, job: Job): void {
   worker.ref()
 }
 
+/** The threads of Node's pool that hung DNS lookups leave free: libuv gives them at most half of the pool, rounded up. */
+export const poolThreadsBesideLookups = (poolSize = '4'): number => Math.max(0, Math.floor((Number.parseInt(poolSize, 10) || 0) / 2))
+
+function createShared(): FileThreads {
+  return new FileThreads({ poolThreads: ownsProcess() ? poolThreadsBesideLookups(process.env['UV_THREADPOOL_SIZE']) : 0 })
+}
+
 /** Returns the shared file threads, or null (--permission, Bun, Deno) where they could not fsync or use our descriptors. */
 export const fileThreads = (): FileThreads | null =>
-  isRestricted() || 'bun' in process.versions || 'deno' in process.versions ? null : (shared ??= new FileThreads())
+  isRestricted() || 'bun' in process.versions || 'deno' in process.versions ? null : (shared ??= createShared())
 
 let shared: FileThreads | undefined

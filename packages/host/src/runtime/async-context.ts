@@ -3,6 +3,7 @@
  * runs in an empty context, and an application's function runs in the context of the call that passed it.
  */
 import { AsyncResource } from 'node:async_hooks'
+import { ownsProcess } from './own-process.js'
 
 const TYPE = 'Balsa'
 /**
@@ -24,7 +25,7 @@ const runIn = <Value>(context: AsyncResource, run: () => Value): Value =>
   mayEnterScopes ? context.runInAsyncScope(() => new AsyncResource(TYPE).runInAsyncScope(run)) : run()
 
 /** Calls `run` in an empty context, which the timers, sockets and promises that it creates inherit. */
-export const outsideContext = <Value>(run: () => Value): Value => runIn(EMPTY, run)
+export const outsideContext = <Value>(run: () => Value): Value => (ownsProcess() ? run() : runIn(EMPTY, run))
 
 /**
  * Calls `run` in one empty context, and enters no other until it returns. This is for code that a vm timeout may interrupt: that skips the
