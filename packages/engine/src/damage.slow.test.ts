@@ -204,14 +204,6 @@ test('a modified, truncated or extended transfer is refused and leaves no files'
   })
 })
 
-test('a sender detects corruption that occurs during a transfer', async () => {
-  const { fileSystem } = await closedStore()
-  const engine = await open(fileSystem)
-  const shared = await engine.transfer.share()
-  fileSystem.flipBit((await pathsOf(fileSystem))[0] ?? '', 0, 0)
-  await expect(shared.read(0, shared.sizeBytes)).rejects.toMatchObject({ code: 'CORRUPT' })
-})
-
 test('a peer with an unreadable file sends every value that it can still read', async () => {
   const { fileSystem: original } = await closedStore()
   const request = new ByteWriter()

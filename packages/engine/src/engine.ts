@@ -88,6 +88,7 @@ export class Engine extends ReadThrough implements Backend {
   #switching: Promise<unknown> = Promise.resolve()
   #limit = Number.POSITIVE_INFINITY
   #isWriting = false
+  #hasTransferFoundDamage = false
   #failure: BalsaError | null = null
   #reportFailure: (error: BalsaError) => void = () => undefined
   #closing: Promise<void> | null = null
@@ -299,13 +300,28 @@ export class Engine extends ReadThrough implements Backend {
     return this.#replacement
   }
 
+  /**
+   * A transfer verifies the files as it reads them, and even corrupt garbage fails it. Only then does the next one start with a scrub,
+   * which repairs such files or fails the engine. A scrub before every transfer would read the whole state twice.
+   */
   async #share(): Promise<SharedState> {
-    // Verify and repair the files first: even corrupt garbage fails a transfer. If a full disk prevents that, the transfer reports it.
-    await this.verify().catch((error: unknown) => {
-      if (!hasCode(error, 'UNAVAILABLE')) throw error
-    })
+    const isScrubbed = this.#hasTransferFoundDamage
+    if (isScrubbed) {
+      // If a full disk prevents the repair, the transfer reports the damage.
+      await this.verify().catch((error: unknown) => {
+        if (!hasCode(error, 'UNAVAILABLE')) throw error
+      })
+      this.#hasTransferFoundDamage = false
+    }
     await this.flush()
-    return new OutgoingFiles(this.#usable().state)
+    return new OutgoingFiles(this.#usable().state, (error) => {
+      if (!isScrubbed) {
+        this.#hasTransferFoundDamage = true
+        throw new BalsaError('UNAVAILABLE', `cannot send the state before a scrub: ${error.message}`, { cause: error })
+      }
+      if (error.code === 'CORRUPT') this.#fail(error)
+      throw error
+    })
   }
 
   async #receive(appliedIndex: number): Promise<IncomingState> {

@@ -4,9 +4,9 @@
  *     "BALSASEG" | u32 manifest length | manifest | the segments, in the manifest's order
  */
 import { bytesEqual } from '@balsa/machine/internal'
-import type { FileHandle, IncomingState, SharedState } from '@balsa/raft'
+import type { BalsaError, FileHandle, IncomingState, SharedState } from '@balsa/raft'
 import { ByteWriter, invariant } from '@balsa/raft/internal'
-import { type EngineContext, corrupt } from './context.js'
+import { type EngineContext, corrupt, hasCode } from './context.js'
 import { stagedName } from './files/directory.js'
 import { decodeManifest, encodeManifest, MAGIC, MAX_MANIFEST_BYTES, type Manifest, writeManifest } from './files/manifest.js'
 import { setU32, u32At } from './files/pointer.js'
@@ -14,6 +14,8 @@ import { type SegmentInfo, segmentName } from './files/segment.js'
 import type { State } from './state.js'
 
 const PREFIX_BYTES = MAGIC.length + 4
+/** The most buffers kept for later reads. A sender has about as many chunks in flight. */
+const MAX_FREE_BUFFERS = 16
 
 /** Whether a transfer that starts with these bytes, at least 8 of them, comes from this engine. */
 const isEngineTransfer = (start: Uint8Array): boolean => bytesEqual(start.subarray(0, MAGIC.length), MAGIC)
@@ -33,9 +35,13 @@ export class OutgoingFiles implements SharedState {
   readonly #head: Uint8Array
   readonly #files: readonly Passing[]
   readonly #unpin: () => void
+  readonly #onDamage: (error: BalsaError) => never
+  readonly #free: Uint8Array[] = []
   #reads: Promise<unknown> = Promise.resolve()
 
-  constructor(state: State) {
+  /** `onDamage` is called for a file that is corrupt or unreadable, and throws the read's error. */
+  constructor(state: State, onDamage: (error: BalsaError) => never) {
+    this.#onDamage = onDamage
     const manifest = encodeManifest(state.context, state.manifest)
     this.#head = new Uint8Array(PREFIX_BYTES + manifest.length)
     this.#head.set(MAGIC)
@@ -50,13 +56,23 @@ export class OutgoingFiles implements SharedState {
 
   /** Reads run one at a time, because the checksum needs the bytes in order. */
   read(offset: number, length: number): Promise<Uint8Array> {
-    const read = this.#reads.then(() => this.#read(offset, length))
+    const read = this.#reads
+      .then(() => this.#read(offset, length))
+      .catch((error: unknown) => {
+        if (hasCode(error, 'CORRUPT', 'IO_ERROR')) this.#onDamage(error)
+        throw error
+      })
     this.#reads = read.catch(() => undefined)
     return read
   }
 
+  giveBack(data: Uint8Array): void {
+    if (this.#free.length < MAX_FREE_BUFFERS) this.#free.push(data)
+  }
+
   async #read(offset: number, length: number): Promise<Uint8Array> {
-    const data = new Uint8Array(length)
+    const free = this.#free.pop()
+    const data = free?.length === length ? free : new Uint8Array(length)
     data.set(this.#head.subarray(offset, offset + length))
     let start = this.#head.length
     for (const file of this.#files) {
@@ -77,10 +93,7 @@ export class OutgoingFiles implements SharedState {
     if (offset > file.checked || offset + into.length <= file.checked) return
     file.crc = context.crc32(into.subarray(file.checked - offset), file.crc)
     file.checked = offset + into.length
-    if (file.checked < file.info.length || file.crc === file.info.crc) return
-    const error = corrupt(segment.path, 'wrong checksum')
-    context.fail(error)
-    throw error
+    if (file.checked === file.info.length && file.crc !== file.info.crc) throw corrupt(segment.path, 'wrong checksum')
   }
 
   close(): void {
@@ -99,6 +112,8 @@ export class IncomingFiles implements IncomingState {
   #manifest: Manifest | null = null
   #file: (Passing & { readonly handle: FileHandle }) | null = null
   #unsyncedBytes = 0
+  /** The latest fsync, which runs while the next bytes arrive. After a failure it stays rejected. */
+  #syncing: Promise<void> = Promise.resolve()
   #status: 'receiving' | 'invalid' | 'staged' = 'receiving'
   #calls: Promise<unknown> = Promise.resolve()
 
@@ -159,19 +174,16 @@ export class IncomingFiles implements IncomingState {
     file.checked += bytes.length
     this.#unsyncedBytes += bytes.length
     const isComplete = file.checked === file.info.length
-    if (isComplete || this.#unsyncedBytes >= limits.segmentBytes) {
-      this.#unsyncedBytes = 0
-      await file.handle.datasync()
-    }
     if (isComplete && file.crc !== file.info.crc) this.#invalidate()
-    if (isComplete) await this.#closeFile()
+    if (isComplete || this.#unsyncedBytes >= limits.segmentBytes) {
+      // One fsync at a time, so that a slow disk slows the sender, and few dirty pages delay the log's fsync.
+      await this.#syncing
+      this.#unsyncedBytes = 0
+      if (isComplete) this.#file = null
+      this.#syncing = sync(file.handle, { close: isComplete })
+      this.#syncing.catch(() => undefined)
+    }
     return data.subarray(bytes.length)
-  }
-
-  async #closeFile(): Promise<void> {
-    const file = this.#file
-    this.#file = null
-    await file?.handle.close()
   }
 
   finish(): Promise<boolean> {
@@ -182,6 +194,7 @@ export class IncomingFiles implements IncomingState {
         return false
       }
       const manifest = { ...this.#manifest, generation: this.#generation }
+      await this.#syncing
       await this.#context.fileSystem.syncDirectory(this.#context.directory)
       // Keep `abort` from deleting the files: from here on a manifest may refer to them, even if writing it fails.
       this.#paths.length = 0
@@ -199,7 +212,18 @@ export class IncomingFiles implements IncomingState {
 
   async #discard(): Promise<void> {
     this.#invalidate()
-    await this.#closeFile()
+    await this.#syncing.catch(() => undefined)
+    const file = this.#file
+    this.#file = null
+    await file?.handle.close()
     for (const path of this.#paths.splice(0)) await this.#context.fileSystem.remove(path)
+  }
+}
+
+async function sync(handle: FileHandle, { close }: { readonly close: boolean }): Promise<void> {
+  try {
+    await handle.datasync()
+  } finally {
+    if (close) await handle.close()
   }
 }

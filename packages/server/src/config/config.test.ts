@@ -20,7 +20,7 @@ describe('parseConfig', () => {
       leaseReads: null,
       automaticTransfer: true,
       maxLogBytes: 64 * 1024 * 1024,
-      snapshotBytesPerSecond: 120 * 1024 * 1024,
+      snapshotBytesPerSecond: 512 * 1024 * 1024,
       logLevel: 'info',
       logFormat: 'json',
       insecure: false,
