@@ -10,15 +10,9 @@ import {
   type RangeResult,
   SORT_TARGETS,
 } from '@balsa/machine/internal'
-import {
-  RangeRequest_SortOrder,
-  type RangeRequest,
-  type RangeResponseInit,
-  type ResponseHeaderInit,
-  writeRangeResponse,
-} from '@balsa/proto/etcdserverpb'
+import { RangeRequest_SortOrder, type RangeRequest, type RangeResponseInit, type ResponseHeaderInit } from '@balsa/proto/etcdserverpb'
 import { Writer } from '@balsa/proto/internal'
-import type { KeyValueInit } from '@balsa/proto/mvccpb'
+import { type KeyValueInit, writeKeyValue } from '@balsa/proto/mvccpb'
 import { etcdError, statusOfCode } from './errors.js'
 
 /** Converts a RangeRequest. Throws etcd's errors for an empty key, an oversized request or an invalid sort option. */
@@ -53,10 +47,10 @@ export function isEmptyRange(range: KeyRange): boolean {
 }
 
 /** Converts a key to bytes. Allocates outside Node's buffer pool, because a slow reader may retain a response for a long time. */
-export const keyBytes = (key: ByteString): Uint8Array => {
-  const { length } = key
-  const bytes = new Uint8Array(length)
-  for (let at = 0; at < length; at++) bytes[at] = key.charCodeAt(at)
+export const keyBytes = (key: ByteString): Uint8Array => fill(new Uint8Array(key.length), key)
+
+function fill(bytes: Uint8Array, key: ByteString): Uint8Array {
+  for (let at = 0; at < key.length; at++) bytes[at] = key.charCodeAt(at)
   return bytes
 }
 
@@ -74,11 +68,21 @@ export const pairOfEntry = (entry: KeyEntry): KeyValueInit => pairOf(keyBytes(en
 /** Room for the tags, lengths, revisions, version and lease of one pair. */
 const PAIR_OVERHEAD_BYTES = 64
 const pairsWriter = new Writer()
+/** The tag of `RangeResponse.kvs`. */
+const KVS_TAG = 18
+/** Views of one scratch buffer, by length, for a key that is encoded at once. V8 allocates arrays above 64 bytes slowly. */
+const keyScratch = new Uint8Array(512)
+const keyViews = Array.from({ length: keyScratch.length }, (_, length) => keyScratch.subarray(0, length))
 
 /** Encodes a partial RangeResponse that holds only these pairs. */
 export function encodePairs(entries: readonly KeyEntry[]): Uint8Array {
   pairsWriter.begin(entries.reduce((bytes, { key, value }) => bytes + key.length + value.length + PAIR_OVERHEAD_BYTES, 0))
-  writeRangeResponse(pairsWriter, { kvs: entries.map(pairOfEntry) })
+  for (let at = entries.length - 1; at >= 0; at--) {
+    const entry = entries[at] as KeyEntry
+    const open = pairsWriter.open()
+    writeKeyValue(pairsWriter, pairOf(fill(keyViews[entry.key.length] ?? new Uint8Array(entry.key.length), entry.key), entry))
+    pairsWriter.close(KVS_TAG, open)
+  }
   return pairsWriter.finish()
 }
 
