@@ -1,4 +1,4 @@
-/** Tests the memory limits of calls. grpc-conformance.slow.test.ts covers everything else. */
+/** Tests the memory limits and deadlines of calls. grpc-conformance.slow.test.ts covers everything else. */
 import { ManualClock } from '@balsa/raft'
 import { beforeEach, expect, it } from 'vitest'
 import type { FlatFields } from '../http2/hpack/decoder.js'
@@ -7,6 +7,7 @@ import { CallHost } from './call-host.js'
 import { DEFAULT_GRPC_LIMITS } from './limits.js'
 import type { Method } from './method.js'
 import { readRequest } from './request-info.js'
+import { GrpcCode } from './status.js'
 
 const MIB = 1024 * 1024
 const FIELDS: FlatFields = [':method', 'POST', ':path', '/t.T/Ignore', 'content-type', 'application/grpc']
@@ -125,4 +126,20 @@ it('counts a call as open from its first frame, because an incomplete request us
   late?.onTick(DEFAULT_GRPC_LIMITS.requestTimeoutMs)
   broken?.onData(Buffer.from([1, 0, 0, 0, 0]), 0, 5, true)
   expect(host.openCalls).toBe(0)
+})
+
+it.each([300, 5200])('ends a call at its deadline of %i ms, between two sweeps', (timeoutMs) => {
+  const ignore = (): void => undefined
+  const remote = { address: '', certificateName: '' }
+  const wire = { remote, queuedBytes: 0, respond: ignore, send: () => true, end: ignore, reset: ignore, consumed: ignore }
+  const info = readRequest([...FIELDS, 'grpc-timeout', `${timeoutMs}m`], 'POST', '/t.T/Ignore', new Map([['/t.T/Ignore', IGNORE]]))
+  const call = new GrpcCall(host, wire, info, IGNORE)
+  call.begin(false)
+  for (let elapsedMs = 1; elapsedMs < timeoutMs; elapsedMs++) {
+    clock.advance(1)
+    if (elapsedMs % DEFAULT_GRPC_LIMITS.sweepIntervalMs === 0) call.onTick(clock.now())
+  }
+  expect(call.cancelled).toBeNull()
+  clock.advance(1)
+  expect(call.cancelled).toMatchObject({ code: GrpcCode.DEADLINE_EXCEEDED })
 })

@@ -203,6 +203,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   onTick(nowMs: number): void {
     const { deadlineMs } = this
     if (deadlineMs !== null && nowMs >= deadlineMs) return this.#expire()
+    if (this.#running) this.#armDeadline()
     const waits = this.#requests === null && !this.#requestEnded
     if (waits && nowMs - this.#startMs >= this.#host.limits.requestTimeoutMs)
       this.#giveUp(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'the request did not arrive in time'))
@@ -282,10 +283,13 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#host.settled(this.#wire.remote.address)
   }
 
+  /** Leaves a distant deadline to a later sweep. Most calls have ended by then, and never need a timer. */
   #armDeadline(): void {
     const { deadlineMs } = this
-    if (deadlineMs === null || this.#done) return
-    this.#deadline = this.#host.clock.setTimer(Math.max(0, deadlineMs - this.#host.clock.now()), () => this.#expire())
+    if (deadlineMs === null || this.#done || this.#deadline !== null) return
+    const { clock, limits } = this.#host
+    const leftMs = Math.max(0, deadlineMs - clock.now())
+    if (leftMs <= 2 * limits.sweepIntervalMs) this.#deadline = clock.setTimer(leftMs, () => this.#expire())
   }
 
   #expire(): void {

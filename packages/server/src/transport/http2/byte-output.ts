@@ -1,16 +1,23 @@
+const NO_MEMORY = Buffer.alloc(0)
+/** Up to this size, memory comes from Node's buffer pool. */
+const POOLED_BYTES = 2048
+const FIRST_BYTES = 256
+const MAX_FREE_BUFFERS = 4
+const MAX_FREE_BYTES = 1024 * 1024
+/** Buffers that have been sent. All connections share them, so an idle connection holds no memory, and a busy one allocates none. */
+const free: Buffer[] = []
+
+function memoryFor(needed: number, preferred: number): Buffer {
+  if (preferred <= POOLED_BYTES) return Buffer.allocUnsafe(preferred)
+  const bytes = free.pop()
+  return bytes !== undefined && bytes.length >= needed ? bytes : Buffer.allocUnsafeSlow(preferred)
+}
+
 /** A growing buffer for the frames that a connection sends in one event-loop iteration. */
 export class ByteOutput {
   /** The content, valid from 0 to `length`. The buffer is replaced when it grows. */
-  bytes: Buffer
+  bytes: Buffer = NO_MEMORY
   length = 0
-  readonly #initialBytes: number
-  readonly #keptBytes: number
-
-  constructor(initialBytes = 512, keptBytes = 64 * 1024) {
-    this.#initialBytes = initialBytes
-    this.#keptBytes = keptBytes
-    this.bytes = Buffer.allocUnsafeSlow(initialBytes)
-  }
 
   reserve(count: number): void {
     const needed = this.length + count
@@ -34,28 +41,29 @@ export class ByteOutput {
     this.length += this.bytes.write(text, this.length, 'latin1')
   }
 
-  /** Returns the content as a view. Later writes overwrite it, unless `detach` is called. */
+  /** Returns the content as a view. */
   view(): Buffer {
     return this.bytes.subarray(0, this.length)
   }
 
-  /** Empties the buffer and reuses its memory. Call it only when the view is no longer in use. */
-  rewind(): void {
+  /** Empties the buffer and gives up its memory. Views stay valid until the caller passes that memory to `recycle`. */
+  detach(): Buffer {
+    const { bytes } = this
     this.length = 0
-    if (this.bytes.length > this.#keptBytes) this.detach()
-  }
-
-  /** Empties the buffer and allocates new memory, so that the view stays valid. */
-  detach(): void {
-    this.length = 0
-    this.bytes = Buffer.allocUnsafeSlow(this.#initialBytes)
+    this.bytes = NO_MEMORY
+    return bytes
   }
 
   #grow(needed: number): void {
-    const grown = Buffer.allocUnsafeSlow(Math.max(needed, this.bytes.length * 2))
-    this.bytes.copy(grown, 0, 0, this.length)
+    const grown = memoryFor(needed, Math.max(needed, FIRST_BYTES, this.bytes.length * 2))
+    if (this.length > 0) this.bytes.copy(grown, 0, 0, this.length)
     this.bytes = grown
   }
+}
+
+/** Offers memory from `detach` for reuse. No view of it may be in use. */
+export function recycle(memory: Buffer): void {
+  if (memory.length > POOLED_BYTES && memory.length <= MAX_FREE_BYTES && free.length < MAX_FREE_BUFFERS) free.push(memory)
 }
 
 /** Up to this size, a loop is faster than a call to `set`. */

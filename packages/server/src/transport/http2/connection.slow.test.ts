@@ -447,7 +447,7 @@ describe('abuse', () => {
   const flood = (peer: Peer, count: number, next: (turn: number) => readonly Buffer[]): string => {
     for (let turn = 0; turn < count && !peer.connection.ended; turn++) {
       peer.send(...next(turn))
-      if (turn % 100 === 99 && !peer.connection.ended) peer.connection.output.rewind()
+      if (turn % 100 === 99 && !peer.connection.ended) peer.connection.output.detach()
     }
     return peer.verdict()
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ByteOutput, copyOf } from './byte-output.js'
+import { ByteOutput, copyOf, recycle } from './byte-output.js'
 import { ClosedStreams } from './closed-streams.js'
 import { KeepAlive } from './keep-alive.js'
 import { Sender } from './sender.js'
@@ -7,17 +7,26 @@ import type { Http2Stream } from './stream.js'
 import { TokenBucket } from './token-bucket.js'
 
 describe('ByteOutput', () => {
-  it('grows, keeps a view valid after detach, and shrinks on rewind', () => {
-    const out = new ByteOutput(4, 64)
-    out.append(Buffer.from('hello'))
-    out.latin1(' world')
+  it('grows, and keeps a view valid after detach', () => {
+    const out = new ByteOutput()
+    out.latin1('hello')
+    out.append(Buffer.alloc(5000, '.'))
     const view = out.view()
     out.detach()
-    out.append(Buffer.from('other'))
-    expect([view.toString(), out.view().toString()]).toEqual(['hello world', 'other'])
-    out.append(new Uint8Array(100))
-    out.rewind()
-    expect([out.length, out.bytes.length]).toEqual([0, 4])
+    expect(out.bytes.length).toBe(0)
+    out.append(Buffer.alloc(5000, 'x'))
+    expect(view.toString()).toBe(`hello${'.'.repeat(5000)}`)
+  })
+  it('gives recycled memory to only one later buffer', () => {
+    const filled = (): ByteOutput => {
+      const out = new ByteOutput()
+      out.append(Buffer.alloc(5000))
+      return out
+    }
+    const memory = filled().detach()
+    recycle(memory)
+    expect(filled().bytes).toBe(memory)
+    expect(filled().bytes).not.toBe(memory)
   })
   it('copyOf copies a Buffer instead of returning a view', () => {
     const bytes = Buffer.from('abc')

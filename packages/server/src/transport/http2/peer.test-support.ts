@@ -106,7 +106,7 @@ export class Peer {
   /** Returns the frames that the server has sent since the last call. */
   take(): Frame[] {
     const bytes = Buffer.from(this.connection.output.view())
-    this.connection.output.rewind()
+    this.connection.output.detach()
     const frames: Frame[] = []
     for (let at = 0; at < bytes.length; ) {
       const length = bytes.readUIntBE(at, 3)

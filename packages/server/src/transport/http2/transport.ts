@@ -2,7 +2,9 @@ import type { Socket } from 'node:net'
 import { Scheduler } from '@balsa/machine/internal'
 import type { Clock, Timer } from '@balsa/raft'
 import { ReadThrottle } from '@balsa/service/internal'
+import { recycle } from './byte-output.js'
 import type { Http2Connection } from './connection.js'
+import { holdsOnlyProbeAck } from './window-probe.js'
 
 export interface TransportLimits {
   /** When a connection's socket is full and this many response bytes are queued, the server stops reading from the connection. */
@@ -65,13 +67,19 @@ export class Http2Transport {
 
   tick(nowMs: number): void {
     this.connection.tick(nowMs)
+    if (this.connection.output.length > 0) this.#scheduleFlush()
     this.#afterInput()
     this.#checkProgress(nowMs)
   }
 
   /** Schedules a write at the end of this tick, if the connection has output or has ended. */
   touch(): void {
-    if (this.#flushScheduled || (this.connection.output.length === 0 && !this.connection.ended)) return
+    const { output, ended } = this.connection
+    if (ended || (output.length > 0 && !holdsOnlyProbeAck(output))) this.#scheduleFlush()
+  }
+
+  #scheduleFlush(): void {
+    if (this.#flushScheduled) return
     this.#flushScheduled = true
     this.#events.needsFlush(this)
   }
@@ -81,10 +89,10 @@ export class Http2Transport {
     const { connection } = this
     const socket = this.#socket
     if (!this.#blocked && connection.output.length > 0) {
-      const free = socket.write(connection.output.view())
-      // The buffer can be reused if the kernel took all of it.
-      if (socket.writableLength === 0) connection.output.rewind()
-      else connection.output.detach()
+      const frames = connection.output.view()
+      const memory = connection.output.detach()
+      // A TLS socket never completes a write at once, so the memory comes back through the callback.
+      const free = socket.write(frames, (error) => error ?? recycle(memory))
       if (!free) this.#block()
       else if (connection.hasMore) this.#clock.defer(() => this.#continue())
     }

@@ -184,7 +184,7 @@ describe('the block cache', () => {
     const constant = [':status', '200', 'content-type', 'application/grpc']
     const send = (turn: number, fields: FlatFields, how: 'encode' | 'encodeConstant'): FlatFields | null => {
       // Reuse the buffer as a connection does, which checks that the cache holds a copy.
-      out.rewind()
+      out.detach()
       if (turn % 2 === 0) out.byte(0)
       const start = out.length
       encoder[how](fields, out)

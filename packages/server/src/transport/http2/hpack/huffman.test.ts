@@ -5,7 +5,7 @@ import { HpackError } from './hpack-error.js'
 import { huffmanDecode, huffmanEncode, huffmanLength } from './huffman.js'
 
 function encoded(text: string): Buffer {
-  const out = new ByteOutput(1)
+  const out = new ByteOutput()
   huffmanEncode(text, out)
   return Buffer.from(out.view())
 }
