@@ -10,6 +10,7 @@
  *   --mb N             megabytes of values for a shaped link (50)
  *   --unshaped-mb N    megabytes of values for an unshaped link (1000)
  *   --writes LIST      writes of 10 kB per second during the transfer (0,5)
+ *   --callers N        callers that put small values at full speed, to show how much of their rate they keep during the transfer (0)
  *   --sides LIST       balsa, etcd, the previous release's number, or the path of another build's balsad.js (balsa,etcd)
  *   --limit SECONDS    gives up a transfer after this time (600)
  *   --together         measures all shaped links at the same time, which is fair because they need little CPU
@@ -38,12 +39,14 @@ const flags = readFlags(import.meta.url, {
   mb: { type: 'string', default: '50' },
   'unshaped-mb': { type: 'string', default: '1000' },
   writes: { type: 'string', default: '0,5' },
+  callers: { type: 'string', default: '0' },
   sides: { type: 'string', default: 'balsa,etcd' },
   limit: { type: 'string', default: '600' },
   together: { type: 'boolean', default: false },
 })
 const numbers = (/** @type {'rates' | 'writes'} */ name) => flags[name].split(',').map((text) => wholeNumber(name, text))
 const limitMs = 1000 * wholeNumber('limit', flags.limit, 1)
+const callers = wholeNumber('callers', flags.callers)
 const obstacle = await whyNoPrivateNetwork()
 if (obstacle !== false) refuse(`This benchmark ${obstacle}`)
 
@@ -62,7 +65,7 @@ function programOf(side) {
 const programs = flags.sides.split(',').map(programOf)
 const settings = numbers('rates').flatMap((mbit) => {
   const megabytes = mbit === 0 ? wholeNumber('unshaped-mb', flags['unshaped-mb'], 1) : wholeNumber('mb', flags.mb, 1)
-  return numbers('writes').flatMap((writes) => programs.map((program) => ({ ...program, mbit, megabytes, writes, limitMs })))
+  return numbers('writes').flatMap((writes) => programs.map((program) => ({ ...program, mbit, megabytes, writes, callers, limitMs })))
 })
 
 /** Fills a cluster without one member. Returns a function that measures that member's return. @param {typeof settings[number]} given */
@@ -81,17 +84,19 @@ async function prepare(given, /** @type {string} */ parent) {
 }
 
 /** @param {typeof settings[number]} setting @param {Figures} figures */
-function rowOf({ name, mbit, writes }, { ms, crossedBytes, stateBytes, writtenBytes, failedWrites, elections, snapshots }) {
+function rowOf({ name, mbit, writes }, { ms, crossedBytes, stateBytes, writtenBytes, failedWrites, elections, snapshots, keptRate }) {
   const megabytes = [stateBytes, writtenBytes, crossedBytes].map((bytes) => (bytes / 1e6).toFixed(1))
   const time = ms === null ? `over ${limitMs / 1000}` : (ms / 1000).toFixed(1)
   const ratio = (crossedBytes / (stateBytes + writtenBytes)).toFixed(2)
-  return `| ${[mbit === 0 ? 'unshaped' : mbit, writes, name, time, ...megabytes, ratio, snapshots, elections, failedWrites].join(' | ')} |`
+  const counts = [snapshots, elections, failedWrites, keptRate?.toFixed(2) ?? '']
+  return `| ${[mbit === 0 ? 'unshaped' : mbit, writes, name, time, ...megabytes, ratio, ...counts].join(' | ')} |`
 }
 
 const shared = flags.together ? settings.filter(({ mbit }) => mbit > 0) : []
 const groups = [...settings.filter((setting) => !shared.includes(setting)).map((setting) => [setting]), shared]
 const head =
-  'Mbit/s | writes/s | server | time, s | state, MB | new writes, MB | crossed, MB | crossed / both | snapshots | elections | failed writes'
+  'Mbit/s | writes/s | server | time, s | state, MB | new writes, MB | crossed, MB | crossed / both | ' +
+  "snapshots | elections | failed writes | callers' rate kept"
 console.log(`| ${head} |\n|${'---|'.repeat(head.split('|').length)}`)
 for (const group of groups) {
   const parent = await mkdtemp(join(tmpdir(), 'balsa-bench-'))

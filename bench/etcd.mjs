@@ -3,13 +3,17 @@
  * npm run bench -- etcd [options]
  *
  * Compares Balsa with etcd in a realistic deployment: default settings, mutual TLS, a filled store, and etcd's Go client balanced over
- * all members. One cluster is paused while the other is measured. A workload's first 3 s are reported separately. Both clusters then
- * warm up until 20 s have passed: V8 compiles for that long, and etcd also gets faster. A single caller warms up for 10,000 calls instead.
+ * all members. One cluster is paused while the other is measured. A workload's first turn is reported separately. Both clusters then
+ * warm up, because V8 compiles for up to 20 s, and etcd also gets faster. A single caller warms up for 10,000 calls instead.
  * Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
  *
  *   --members N    members in each cluster (3)
  *   --keys N       keys with 1 KiB values to write first (100000)
- *   --rounds N     measurements of 3 s for each workload and cluster (3)
+ *   --rounds N     turns for each workload and cluster (3)
+ *   --turn-ms N    the length of a turn (3000)
+ *   --warm-up N    seconds before a concurrent workload is measured, with its first turn (20)
+ *   --values N     the size of all values, in percent of the usual 1 KiB, 4 KiB and 100 KB (100)
+ *   --pad-keys N   bytes to add to every key (0)
  *   --only LIST    workloads, such as put:1,batch:4 (name:callers)
  *   --beside FILE  compare with another build's balsad.js instead of etcd
  */
@@ -27,14 +31,16 @@ import { SEQUENTIAL_WARM_UP_CALLS } from './load/warm-up.mjs'
 /** @import { Turn } from './load/deployed-cluster.mjs' */
 
 const ALL = 'put:1,put:64,get:1,get:64,update:1,update:64,list:4,lease:64,watched:8,batch:4,big:8'
-const TURN_SECONDS = 3
-const WARM_UP_SECONDS = 20
 const IDLE_MS = 10_000
 
 const flags = readFlags(import.meta.url, {
   members: { type: 'string', default: '3' },
   keys: { type: 'string', default: '100000' },
   rounds: { type: 'string', default: '3' },
+  'turn-ms': { type: 'string', default: '3000' },
+  'warm-up': { type: 'string', default: '20' },
+  values: { type: 'string', default: '100' },
+  'pad-keys': { type: 'string', default: '0' },
   only: { type: 'string', default: ALL },
   beside: { type: 'string' },
 })
@@ -43,6 +49,9 @@ const [size, keys, rounds] = [
   wholeNumber('keys', flags.keys, 1000),
   wholeNumber('rounds', flags.rounds, 1),
 ]
+const turnSeconds = wholeNumber('turn-ms', flags['turn-ms'], 100) / 1000
+const warmUpSeconds = Math.max(turnSeconds, wholeNumber('warm-up', flags['warm-up']) - turnSeconds)
+const data = { keys, valuePercent: wholeNumber('values', flags.values, 1), keyPadding: wholeNumber('pad-keys', flags['pad-keys']) }
 const workloads = flags.only.split(',')
 const unknown = workloads.find((workload) => !/^(put|get|update|list|lease|watched|batch|big):[1-9]\d*$/.test(workload))
 if (unknown !== undefined) refuse(`--only: ${unknown} is not a workload such as these: ${ALL}`)
@@ -53,8 +62,8 @@ console.log(`Balsa / ${version}: ${size} members, ${keys} keys`)
 
 const directory = await mkdtemp(join(tmpdir(), 'balsa-bench-'))
 prepareLoad(directory)
-const balsa = await deployCluster({ name: 'balsa', command: [process.execPath, BALSAD], directory, size, keys })
-const other = await deployCluster({ name: 'other', command: rival, directory, size, keys })
+const balsa = await deployCluster({ name: 'balsa', command: [process.execPath, BALSAD], directory, size, ...data })
+const other = await deployCluster({ name: 'other', command: rival, directory, size, ...data })
 
 async function measureIdle() {
   await sleep(IDLE_MS / 2)
@@ -75,12 +84,12 @@ async function alone(cluster, work) {
 }
 
 /** @param {typeof balsa} cluster @param {string} name */
-const turn = (cluster, name) => alone(cluster, () => cluster.load(name, TURN_SECONDS))
+const turn = (cluster, name) => alone(cluster, () => cluster.load(name, turnSeconds))
 
 /** @param {string} name */
 async function measure(name) {
   const coldRatio = (await turn(balsa, name)).rate / (await turn(other, name)).rate
-  const [seconds, calls] = name.endsWith(':1') ? [0, SEQUENTIAL_WARM_UP_CALLS] : [WARM_UP_SECONDS - TURN_SECONDS, 0]
+  const [seconds, calls] = name.endsWith(':1') ? [0, SEQUENTIAL_WARM_UP_CALLS] : [warmUpSeconds, 0]
   for (const cluster of [balsa, other]) await alone(cluster, () => cluster.load(name, seconds, calls))
   /** @type {[Turn, Turn][]} */
   const turns = []
@@ -104,12 +113,12 @@ try {
   other.pause()
   for (const cluster of [balsa, other]) await alone(cluster, () => cluster.load('fill', 0))
   console.log(
-    `| workload | rate ratio | in the first 3 s | ops/s | p99, ms | server CPU, µs/op | memory, MiB | errors |\n|${'---|'.repeat(8)}`,
+    `| workload | rate ratio | in the first turn | ops/s | p99, ms | server CPU, µs/op | memory, MiB | errors |\n|${'---|'.repeat(8)}`,
   )
   const rows = []
   for (const workload of workloads) rows.push(await measure(workload))
   console.log(`warmed up: ${summary(rows.map(({ ratio }) => ratio))}`)
-  console.log(`in the first 3 s: ${summary(rows.map(({ coldRatio }) => coldRatio))}`)
+  console.log(`in the first turn: ${summary(rows.map(({ coldRatio }) => coldRatio))}`)
 } finally {
   await Promise.all([balsa.close(), other.close()])
   await rm(directory, { recursive: true, force: true })

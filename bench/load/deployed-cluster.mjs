@@ -30,8 +30,13 @@ export function prepareLoad(directory) {
 /** @param {number} pid */
 const anonymousMiB = (pid) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
 
-/** @param {{ name: string, command: readonly string[], directory: string, size: number, keys: number }} options */
-export async function deployCluster({ name, command: [program = '', ...args], directory: cwd, size, keys }) {
+/**
+ * @param {{ name: string, command: readonly string[], directory: string, size: number, keys: number, valuePercent?: number,
+ *   keyPadding?: number }} options
+ */
+export async function deployCluster({ name, command, directory: cwd, size, keys, valuePercent = 100, keyPadding = 0 }) {
+  const [program = '', ...args] = command
+  const data = ['-k', String(keys), '-v', String(valuePercent), '-p', String(keyPadding)]
   const members = []
   for (let at = 0; at < size; at++) {
     const { client, peer } = await pickPorts()
@@ -83,7 +88,7 @@ export async function deployCluster({ name, command: [program = '', ...args], di
       const [work = '', callers = '1'] = workload.split(':')
       const before = cpuMs()
       const length = ['-s', String(seconds), '-n', String(calls)]
-      const flags = ['-e', endpoints.join(','), '-w', work, '-c', callers, ...length, '-k', String(keys), '-tls', '.']
+      const flags = ['-e', endpoints.join(','), '-w', work, '-c', callers, ...length, ...data, '-tls', '.']
       const { code, out, err } = await execute(join(cwd, 'load'), flags, { cwd, timeoutMs: 400_000 + 1000 * seconds })
       if (code !== 0) throw new Error(`${workload} failed on ${name}: ${err.slice(-1000)}`)
       const { ops, seconds: took, p99, errors } = JSON.parse(out)

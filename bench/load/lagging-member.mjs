@@ -10,21 +10,23 @@ import { readFileSync } from 'node:fs'
 import { sleep, until } from '../../tests/support/local-cluster.mjs'
 
 /**
- * @typedef {{ command: string[], isEtcd: boolean, mbit: number, megabytes: number, writes: number, limitMs: number, directory: string,
- *   hubIp: string, hostIp: string, hostPid: string }} Setting
+ * @typedef {{ command: string[], isEtcd: boolean, mbit: number, megabytes: number, writes: number, callers: number, limitMs: number,
+ *   directory: string, hubIp: string, hostIp: string, hostPid: string }} Setting
  * @typedef {{ ms: number | null, crossedBytes: number, stateBytes: number, writtenBytes: number, failedWrites: number, elections: number,
- *   snapshots: number }} Figures
+ *   snapshots: number, keptRate: number | null }} Figures
  */
 
 const VALUE_BYTES = 10_000
 const VALUES_PER_MEGABYTE = 1e6 / VALUE_BYTES
 /** etcd keeps 5,000 entries below a snapshot, so a member must miss more than that to need one. */
 const SMALL_WRITES = 6500
+/** How long the callers warm up, and then how long their usual rate is measured. */
+const USUAL_RATE_MS = 2000
 /** The hub's end of the link to the host. */
 const LINK = 'to0'
 
 /** @type {Setting} */
-const { command, isEtcd, mbit, megabytes, writes, limitMs, directory, hubIp, hostIp, hostPid } = JSON.parse(process.argv[2] ?? '')
+const { command, isEtcd, mbit, megabytes, writes, callers, limitMs, directory, hubIp, hostIp, hostPid } = JSON.parse(process.argv[2] ?? '')
 const memberAt = (/** @type {string} */ name, /** @type {string} */ ip, /** @type {number} */ port) => ({
   name,
   client: `http://${ip}:${port}`,
@@ -111,10 +113,30 @@ async function snapshotsReceived() {
   return [...metrics.matchAll(new RegExp(`^${name}\\S* (\\d+)`, 'gm'))].reduce((sum, [, count]) => sum + Number(count), 0)
 }
 
+/** Starts the callers, and measures their usual rate. Returns a function that gives their rate since then, as a share of that. */
+async function startCallers() {
+  if (callers === 0) return () => null
+  let [calls, sinceMs] = [0, 0]
+  const takeRate = () => {
+    const rate = calls / (performance.now() - sinceMs)
+    calls = 0
+    sinceMs = performance.now()
+    return rate
+  }
+  const caller = async () => {
+    for (;;) if ((await call(first, 'kv/put', newKey(100))) !== null) calls++
+  }
+  for (let count = 0; count < callers; count++) void caller()
+  await sleep(USUAL_RATE_MS).then(takeRate)
+  const usual = await sleep(USUAL_RATE_MS).then(takeRate)
+  return () => takeRate() / usual
+}
+
 /** @returns {Promise<Figures>} */
 async function measure() {
   const tbf = ['rate', `${mbit}mbit`, 'burst', '32kb', 'latency', '100ms']
   if (mbit > 0) execFileSync('tc', ['qdisc', 'add', 'dev', LINK, 'root', 'tbf', ...tbf])
+  const keptRate = await startCallers()
   const [before, bytesBefore] = [await statusOf(first), sentBytes()]
   const load = { writtenBytes: 0, failedWrites: 0 }
   const write = async () => {
@@ -123,7 +145,7 @@ async function measure() {
   }
   if (writes > 0) setInterval(() => void write(), 1000 / writes)
   const ms = await catchUp()
-  const figures = { ms, crossedBytes: sentBytes() - bytesBefore, stateBytes: Number(before.dbSizeInUse), ...load }
+  const figures = { ms, keptRate: keptRate(), crossedBytes: sentBytes() - bytesBefore, stateBytes: Number(before.dbSizeInUse), ...load }
   const elections = (await statusOf(first)).raftTerm - before.raftTerm
   return { ...figures, elections, snapshots: ms === null ? 0 : await snapshotsReceived() }
 }
