@@ -118,6 +118,14 @@ describe('machineVersion', () => {
     await cluster.close()
   })
 
+  it('keeps out a member that is rolled back to a release without marks', async () => {
+    const { cluster, a, c, deploy, propose, allHave } = await open(SECOND, {}, true)
+    await propose(a, 'new')
+    await allHave('new')
+    await expect(deploy(c, SECOND, { maxClusterVersion: 7 })).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
+    await cluster.close()
+  })
+
   it('waits for a member that is down, and for one that keeps a rollback of Balsa possible', async () => {
     const { cluster, a, b, c, deploy, propose } = await open(FIRST)
     await deploy(c, SECOND, { maxClusterVersion: 7 })

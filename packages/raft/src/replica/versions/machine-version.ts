@@ -30,6 +30,8 @@ export class MachineVersion {
   required = 1
   /** Whether the group is known to have a mark. Every member has then declared that it can read one. */
   isMarked = false
+  /** Called after `required` has risen. */
+  onRaised: (() => void) | null = null
 
   constructor(own = 1) {
     this.own = own
@@ -50,8 +52,11 @@ export class MachineVersion {
         hint: `The data is intact. Start this member with a program whose machineVersion is at least ${version}.`,
       })
     }
-    this.required = Math.max(this.required, version)
     this.isMarked = true
+    if (version > this.required) {
+      this.required = version
+      this.onRaised?.()
+    }
     return reader.raw('rest', reader.remaining)
   }
 }
