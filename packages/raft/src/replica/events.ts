@@ -16,7 +16,7 @@ export type ReplicaEvent =
    * delivers this event, and it misses none. A snapshot replaces the commands that it covers with `restored`.
    */
   | { readonly type: 'applied'; readonly index: LogIndex; readonly commands: readonly (AppliedCommand & { readonly result: unknown })[] }
-  /** The `stateFingerprint` of `members` differs from this member's, or it has failed. `suspect` is the side that a majority contradicts. */
+  /** The `stateFingerprint` of `members` differs from this member's, or has failed. A majority contradicts the `suspect`. */
   | {
       readonly type: 'divergence'
       readonly suspect: 'this' | 'other' | 'unknown'

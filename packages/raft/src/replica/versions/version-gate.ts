@@ -18,7 +18,7 @@ import { type MachineVersion, versionMark } from './machine-version.js'
 
 /** Peer call without arguments. Returns the member's `machineVersion` in decimal, or 0 if it may not read marks. */
 const VERSION = 'balsa.machine.version'
-/** In election timeouts: the limit of each step, the pause between a leader's attempts, and how long a command waits for a silent member. */
+/** In election timeouts: the limit of each step, the pause between a leader's attempts, and a command's wait for a silent member. */
 const PATIENCE = 2
 
 interface Parts {
