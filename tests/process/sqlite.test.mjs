@@ -88,6 +88,14 @@ test("the commands of the SQL example's page work, on an imported database", asy
   for (const name of NAMES) assert.deepEqual(await service.rows(name, 'SELECT n FROM old'), [{ n: 7 }])
 })
 
+test("the groups guide's host finds its group again after a restart", async () => {
+  const [port] = await freePorts(1)
+  const code = codeOf('docs/groups.md#create-and-use-groups', 'js')
+  writeFileSync(join(cwd, 'groups.mjs'), code.replace('7001', port).replace("'data/", "'groups/"))
+  for (const visits of [1, 2])
+    assert.equal(await succeed(['env', `BALSA_SECRET=${'s'.repeat(32)}`, ...NODE, 'groups.mjs'], { cwd }), `${visits} [ 'acme' ]\n`)
+})
+
 test("the Replica guide's machines keep their votes across a restart and refuse others, and its test passes", async () => {
   const [port] = await freePorts(1)
   const run = (code) => {

@@ -28,10 +28,6 @@ export type Host<Result = unknown, Query = unknown, Answer = unknown> = OpenedHo
 export const Host = {
   /**
    * Starts a host, and begins to open the groups that it had. Resolves when it runs, or with `join` has joined.
-   * @example
-   * const host = await Host.open({ id: 'a', hosts, dataDir, stateMachine: ({ directory }) => new Ledger(directory), exactlyOnce: true })
-   * await host.create('acme')
-   * const { result } = await (await host.group('acme')).propose(command)
    * @throws As `Replica.open`.
    */
   async open<Result, Query, Answer>(options: HostOptions<Result, Query, Answer>): Promise<Host<Result, Query, Answer>> {

@@ -53,8 +53,20 @@ export function handleLeaderDisconnect(state: CoreState, peer: MemberId): void {
   if (state.leaderId !== peer || !preVote || !checkQuorum) return
   if (leaseReads === null) state.stickiness.promisedUntilMs = -Infinity
   const earliestMs = Math.max(state.nowMs, state.stickiness.promisedUntilMs)
-  const waitMs = heartbeatIntervalMs * (1 + state.random.next())
+  // The preferred successor goes first. It waits only for the others to notice the loss too.
+  const isNext = state.preferredLeaders.find((id) => id !== peer) === state.options.id
+  const waitMs = heartbeatIntervalMs * (isNext ? 1 / 5 : 1 + state.random.next())
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, earliestMs + waitMs)
+}
+
+/**
+ * Lets the first of the preferred leaders ask for pre-votes at once if it knows no leader. Called when it may have gained a quorum. A new
+ * group then has a leader without waiting for a timeout. The others refuse if they have one.
+ */
+export function campaignIfPreferred(state: CoreState): void {
+  const isFirst = state.preferredLeaders[0] === state.options.id && state.configuration.voters.length > 1
+  if (!isFirst || !state.options.preVote || state.leaderId !== null || state.role === 'candidate') return
+  state.electionDeadlineMs = Math.min(state.electionDeadlineMs, state.nowMs)
 }
 
 export function becomeFollower(state: CoreState, term: Term, leaderId: MemberId | null, reason: string): void {

@@ -262,10 +262,13 @@ export class GroupHost<Opened extends OpenedMember> {
       const claimed = group.votes.filter((members) => members.some(({ incarnation }) => incarnation !== 0))
       return isOpen && 2 * claimed.length > group.votes.length ? group : undefined
     }
-    const replica = this.#localOf(await this.#until(isFounded, limit, () => late))?.replica
-    await replica?.waitFor('caught-up', limit).catch((error: unknown) => {
-      throw error instanceof BalsaError && error.code === 'DEADLINE' ? late : error
-    })
+    try {
+      await this.#localOf(await this.#until(isFounded, limit, () => late))?.replica?.waitFor('caught-up', limit)
+    } catch (error) {
+      // These codes would say that nothing has changed.
+      if (!(error instanceof BalsaError) || (error.code !== 'DEADLINE' && error.code !== 'STOPPED')) throw error
+      throw new BalsaError(late.code, `${late.message}: ${error.message}`, { cause: error, hint: error.hint ?? late.hint })
+    }
   }
 
   /** Waits until the hosts that can be reached have closed and deleted these members, so that they acknowledge no further write. */

@@ -24,6 +24,8 @@ function directoryLost(group: string, host: string, directory: string): BalsaErr
 
 export class LocalMember<Opened extends OpenedMember> {
   readonly group: string
+  /** Resolves when the member has opened, or has failed to. Never rejects. */
+  readonly started: Promise<unknown>
   /** Resolves when the member has released its files. Never rejects. */
   readonly ended: Promise<void>
   state: 'opening' | 'running' | 'stopped' = 'opening'
@@ -46,7 +48,9 @@ export class LocalMember<Opened extends OpenedMember> {
     this.#listed = group
     this.group = group.name
     this.#prefer()
-    this.ended = this.#run(member)
+    const opening = this.#open(member)
+    this.started = opening.catch(() => undefined)
+    this.ended = this.#run(opening)
   }
 
   update(group: ListedGroup): void {
@@ -67,9 +71,9 @@ export class LocalMember<Opened extends OpenedMember> {
     this.replica?.preferLeaders(this.#preferred)
   }
 
-  async #run(member: HostedMember): Promise<void> {
+  async #run(opening: Promise<Opened>): Promise<void> {
     try {
-      const opened = await this.#open(member)
+      const opened = await opening
       this.opened = opened
       this.state = 'running'
       this.#shared.onChange()

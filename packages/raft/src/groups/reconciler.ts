@@ -33,6 +33,8 @@ import { FileChecks, SharedTicks } from './shared-timers.js'
 
 const POLL_MS = 100
 const RETRY_MS = 1000
+/** Opening takes memory that the process then keeps. A member that waits, as for a repair, counts only for `RETRY_MS`. */
+const MAX_OPENING = 32
 const STEP: CallOptions = { timeoutMs: 5000 }
 
 export class Reconciler<Opened extends OpenedMember> {
@@ -48,6 +50,7 @@ export class Reconciler<Opened extends OpenedMember> {
   readonly #steps = new Set<string>()
   readonly #fileWork = new Set<Promise<unknown>>()
   readonly #timers = new Set<Timer>()
+  #opening = 0
   #isPassDue = false
   #isPolling = false
   #isClosed = false
@@ -115,7 +118,8 @@ export class Reconciler<Opened extends OpenedMember> {
     }
     for (const { id, host } of list.staged.values())
       if (host === name && !this.staging.has(id)) this.#step('abandon', id, () => this.record({ type: 'abandon', id }))
-    for (const { id, host } of list.retired.values()) if (host === name) this.#step('delete', id, () => this.#delete(id))
+    for (const { id, host } of list.retired.values())
+      if (host === name && !this.#steps.has(`create ${id}`)) this.#step('delete', id, () => this.#delete(id))
     this.#afterPass()
   }
 
@@ -124,7 +128,7 @@ export class Reconciler<Opened extends OpenedMember> {
     const local = this.members.get(id)
     if (local === undefined) {
       if (member.incarnation === 0) this.#step('create', id, () => this.#create(group, member))
-      else this.members.set(id, new LocalMember(this.#ports, this.#shared, group, member))
+      else if (this.#opening < MAX_OPENING) this.#open(group, member)
       return
     }
     local.update(group)
@@ -133,6 +137,16 @@ export class Reconciler<Opened extends OpenedMember> {
     if (isShortage(local.error)) this.#step('reopen', id, () => this.#pause(RETRY_MS).then(() => this.members.delete(id)))
     if (local.isLost && isLast && this.#ports.replaceLostDisk)
       this.#step('replace', id, () => this.record({ type: 'replace', name: group.name, from: id, member: this.newMember(host) }))
+  }
+
+  #open(group: ListedGroup, member: HostedMember): void {
+    const local = new LocalMember(this.#ports, this.#shared, group, member)
+    this.members.set(member.id, local)
+    this.#opening++
+    void Promise.race([local.started, this.#pause(RETRY_MS)]).then(() => {
+      this.#opening--
+      this.schedule()
+    })
   }
 
   async #create(group: ListedGroup, member: HostedMember): Promise<void> {

@@ -7,6 +7,8 @@ import { alignToSector, BATCH_HEADER_BYTES, BatchKind, type BatchHeader, decodeB
 import { FIRST_BATCH_OFFSET, type SegmentHeader } from './segment.js'
 
 const WINDOW_BYTES = 1024 * 1024
+/** Reads begin at this size and grow with the position, because a host opens hundreds of nearly empty logs at once. */
+const FIRST_WINDOW_BYTES = 16 * 1024
 
 export interface ScannedBatch {
   readonly header: BatchHeader
@@ -82,7 +84,7 @@ export class SegmentScanner {
   async #load(position: number, length: number): Promise<number> {
     const at = position - this.#windowAt
     if (at >= 0 && at + length <= this.#window.length) return at
-    this.#window = await this.#handle.read(position, Math.max(length, WINDOW_BYTES))
+    this.#window = await this.#handle.read(position, Math.max(length, FIRST_WINDOW_BYTES, Math.min(4 * position, WINDOW_BYTES)))
     this.#windowAt = position
     return 0
   }
@@ -100,7 +102,7 @@ export async function findLaterBatch(
   crc32: Crc32,
 ): Promise<BatchHeader | null> {
   for (let position = from; position < segment.capacity; position += WINDOW_BYTES) {
-    const window = await handle.read(position, WINDOW_BYTES)
+    const window = await handle.read(position, Math.min(WINDOW_BYTES, segment.capacity - position))
     for (let at = 0; at + SECTOR_BYTES <= window.length; at += SECTOR_BYTES) {
       const header = decodeBatchHeader(window, at, crc32)
       if (header !== null && belongs(header, segment, position + at) && header.number >= number) return header

@@ -117,3 +117,16 @@ describe('SparePool', () => {
     })
   })
 })
+
+it('doubles small segments as they fill, up to the usual length', async () => {
+  const fileSystem = new MemoryFileSystem()
+  await fileSystem.makeDirectory('/log')
+  const pool = new SparePool(fileSystem, '/log', 16_384, undefined, 4096)
+  expect(await pool.takeAfterSmall(4096, 0)).toBeNull()
+  const capacities = [(await pool.take(512)).capacity]
+  for (let count = 0; count < 3; count++) {
+    pool.prepare(capacities.at(-1))
+    capacities.push((await pool.take(512)).capacity)
+  }
+  expect(capacities).toEqual([4096, 8192, 16_384, 16_384])
+})

@@ -95,7 +95,6 @@ export async function requireKind(
 
 /** Infers the possible kinds from the directory's contents, the likeliest first. Empty if the directory holds no state. */
 async function recognize(store: KindOptions, stored: StoredIdentity): Promise<readonly StateKind[]> {
-  if (await store.fileSystem.exists(`${store.directory}/${GROUPS_NAME}`)) return ['host', 'replica']
   const home = { ...store, directory: homeOf(store.directory, stored.home) }
   const snapshot = await snapshotHead(home, stored).catch(nullIfDamaged)
   const sample = snapshot ?? (await firstCommand(home))
@@ -107,7 +106,8 @@ async function recognize(store: KindOptions, stored: StoredIdentity): Promise<re
   const [format = 0] = sample
   const fitsStore =
     snapshot === null ? format >= STORE_FORMATS.min && format <= STORE_FORMATS.max : sample[3] === 0 && STORE_BLOCKS.includes(sample[4])
-  if (!fitsStore || (snapshot === null && !hasTables && store.isStoreCommand?.(sample) === false)) return ['replica']
+  if (!fitsStore || (snapshot === null && !hasTables && store.isStoreCommand?.(sample) === false))
+    return (await store.fileSystem.exists(`${store.directory}/${GROUPS_NAME}`)) ? ['host', 'replica'] : ['replica']
   // Only tables prove a store. Without them, this may be a freshly restored store, or a custom state machine with similar bytes.
   if (hasTables) return ['store']
   return stored.home > 0 ? ['store', 'replica'] : ['replica', 'store']

@@ -1,0 +1,291 @@
+import { describe, expect, it } from 'vitest'
+import { formatId } from '../base/types.js'
+import type { GroupInfo } from './group-host.js'
+import { chunksOf, POISON, type TestHost, TestHosts } from './hosts.test-support.js'
+import { decodeLinkMessage, isLinkMessage } from './link-messages.js'
+
+const ABC = ['a', 'b', 'c']
+const ignore = (): void => undefined
+const backup = () => ({ index: 40, timeMs: 0, chunks: chunksOf(7, 8) })
+const listOn = (host: TestHost): Promise<GroupInfo[]> => host.groups.list({ stale: true, untilMs: 0 })
+const directoriesOn = async (host: TestHost): Promise<number> => new Set((await host.files()).map((path) => path.split('/')[3])).size
+
+/** Starts hosts with the group g on a, b and c, which holds [1]. */
+async function withGroup(names = 'abc', seed = 1) {
+  const hosts = await new TestHosts(names, seed).start()
+  const [a, b, c, d] = hosts.all as [TestHost, TestHost, TestHost, TestHost]
+  await hosts.run(a.groups.create('g', { ...hosts.limit, hosts: ABC }))
+  await hosts.write('a', 'g', 1)
+  await hosts.read('c', 'g')
+  return { hosts, a, b, c, d }
+}
+
+/** Waits until every host is current, and nothing that the list records is left to do. */
+async function settle(hosts: TestHosts): Promise<void> {
+  for (const { listMember } of hosts.all) await hosts.run(listMember.replica.waitFor('caught-up', hosts.limit))
+  const isDone = ({ list }: TestHost): boolean =>
+    list.retired.size + list.staged.size === 0 &&
+    [...list.groups.values()].every(({ votes }) => votes.every((members) => members.length === 1 && members[0]?.incarnation !== 0))
+  await hosts.until(() => hosts.all.every(isDone))
+}
+
+describe('calls', () => {
+  it('lets one of two concurrent creations win, and says where a group lives', async () => {
+    const { hosts, a, b, d } = await withGroup('abcd')
+    const results = await hosts.run(Promise.allSettled([a, b].map(({ groups }) => groups.create('h', hosts.limit))))
+    expect(results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))).toMatchObject([{ code: 'GROUP_EXISTS' }])
+    await expect(hosts.replica('d', 'g')).rejects.toMatchObject({ code: 'GROUP_ELSEWHERE', hint: 'It lives on a, b, c.' })
+    await expect(hosts.replica('d', 'x')).rejects.toMatchObject({ code: 'GROUP_UNKNOWN' })
+    await hosts.write('d', 'h', 2)
+    expect(await hosts.run(d.groups.list({ ...hosts.limit, stale: false }))).toMatchObject([
+      { name: 'g', hosts: ABC, state: 'elsewhere' },
+      { name: 'h', state: 'running', error: null },
+    ])
+    expect([await hosts.read('b', 'g'), await hosts.read('b', 'h')]).toEqual([[1], [2]])
+  })
+
+  it('refuses bad arguments, and changes nothing', async () => {
+    const { hosts, a, d } = await withGroup('abcd')
+    const codeOf = (call: Promise<unknown>) => hosts.run(call).then(ignore, ({ code }: { code: string }) => code)
+    const { limit } = hosts
+    expect(await codeOf(a.groups.create('', limit))).toBe('INVALID')
+    expect(await codeOf(a.groups.create('h', { ...limit, hosts: ['a', 'a'] }))).toBe('INVALID')
+    expect(await codeOf(a.groups.create('h', { ...limit, hosts: ['z'] }))).toBe('MEMBER_UNKNOWN')
+    expect(await codeOf(a.groups.move('g', { ...limit, from: 'a', to: 'b' }))).toBe('MEMBER_EXISTS')
+    expect(await codeOf(a.groups.move('g', { ...limit, from: 'd', to: 'a' }))).toBe('MEMBER_UNKNOWN')
+    expect(await codeOf(a.groups.delete('h', limit))).toBe('GROUP_UNKNOWN')
+    expect(await codeOf(d.groups.restore('g', backup(), { timeoutMs: 5000 }))).toBe('GROUP_ELSEWHERE')
+    expect(await codeOf(a.groups.requireUnused('b', limit))).toBe('INVALID')
+    expect(await listOn(a)).toMatchObject([{ name: 'g', hosts: ABC, moves: [] }])
+  })
+
+  it('keeps the group if its backup cannot be read to the end', async () => {
+    const { hosts, a } = await withGroup()
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      yield Uint8Array.of(7)
+      throw new Error('unreadable')
+    }
+    await expect(hosts.run(a.groups.restore('g', { ...backup(), chunks: chunks() }, { timeoutMs: 5000 }))).rejects.toThrow('unreadable')
+    await settle(hosts)
+    expect([await hosts.read('a', 'g'), await directoriesOn(a)]).toEqual([[1], 1])
+  })
+
+  it('moves from a host that is down, and takes back a move to one', async () => {
+    const { hosts, a, c, d } = await withGroup('abcde')
+    d.crash()
+    const stuck = a.groups.move('g', { untilMs: hosts.clock.now() + 5000, from: 'c', to: 'd' })
+    await expect(hosts.run(stuck)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    expect(await listOn(a)).toMatchObject([{ moves: [{ from: 'c', to: 'd' }] }])
+    c.crash()
+    await hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'e' }))
+    expect(await hosts.read('e', 'g')).toEqual([1])
+    await hosts.run(Promise.all([c.start(), d.start()]))
+    await settle(hosts)
+    expect([await c.files(), await d.files()]).toEqual([[], []])
+  })
+
+  it('moves the only member of a group, also within its host', async () => {
+    const { hosts, a } = await withGroup()
+    await hosts.run(a.groups.create('h', { ...hosts.limit, hosts: ['a'] }))
+    await hosts.write('a', 'h', 2)
+    await hosts.run(a.groups.move('h', { ...hosts.limit, from: 'a', to: 'a' }))
+    await hosts.run(a.groups.move('h', { ...hosts.limit, from: 'a', to: 'b' }))
+    expect([await hosts.read('b', 'h'), await directoriesOn(a)]).toEqual([[2], 1])
+  })
+
+  it('opens a member again that the application has closed', async () => {
+    const { hosts, a } = await withGroup()
+    await hosts.run((await hosts.run(a.groups.group('g', hosts.limit))).close({}))
+    expect(await hosts.read('a', 'g')).toEqual([1])
+  })
+})
+
+describe('faults', () => {
+  it('never brings a deleted group back through a stale host, even under the same name', async () => {
+    const { hosts, a, c } = await withGroup()
+    const [before] = await listOn(a)
+    c.crash(false)
+    await hosts.run(a.groups.delete('g', hosts.limit))
+    expect(await a.files()).toEqual([])
+    await hosts.run(a.groups.create('g', hosts.limit))
+    await hosts.write('a', 'g', 2)
+    // The stale member campaigns and reaches the others, while its host hears nothing of the list.
+    const unblock = hosts.network.addFilter(({ to, message }) => to !== c.id || isLinkMessage(message))
+    await hosts.run(c.start())
+    await hosts.clock.advanceAsync(8000)
+    expect(await listOn(c)).toMatchObject([{ id: before?.id, state: 'running', leader: null }])
+    unblock()
+    await settle(hosts)
+    expect((await listOn(c))[0]?.id).not.toBe(before?.id)
+    expect([await hosts.read('c', 'g'), await hosts.read('a', 'g'), await directoriesOn(c)]).toEqual([[2], [2], 1])
+  })
+
+  it("opens and serves groups without the list's quorum", async () => {
+    const { hosts, a, b } = await withGroup('abcde')
+    await hosts.read('b', 'g')
+    for (const host of hosts.all) host.crash(false)
+    await hosts.run(Promise.all([a.start(), b.start()]))
+    await hosts.write('b', 'g', 2)
+    expect(await hosts.read('a', 'g')).toEqual([1, 2])
+    await expect(hosts.run(a.groups.create('h', { untilMs: hosts.clock.now() + 1000 }))).rejects.toMatchObject({ code: 'DEADLINE' })
+  })
+
+  it('deletes no directory that a stale list merely lacks', async () => {
+    const { hosts, c } = await withGroup()
+    c.crash()
+    await c.fileSystem.remove('/data/applied').catch(ignore)
+    hosts.network.addFilter(({ to }) => to !== c.id)
+    await hosts.run(c.start())
+    await hosts.clock.advanceAsync(5000)
+    expect([await listOn(c), await directoriesOn(c)]).toEqual([[], 1])
+  })
+
+  it('replaces the members of a host that has lost its disk under new ids', async () => {
+    const { hosts, a, b, c } = await withGroup()
+    const { id } = await hosts.replica('c', 'g')
+    c.crash()
+    await hosts.replaceDisk(c, a)
+    await hosts.run(c.start({ replaceLostDisk: true }))
+    expect(await hosts.read('c', 'g')).toEqual([1])
+    await settle(hosts)
+    expect((await hosts.replica('a', 'g')).status().configuration.removed).toEqual([id])
+    b.crash()
+    await hosts.write('c', 'g', 2)
+    expect(await hosts.read('a', 'g')).toEqual([1, 2])
+  })
+
+  it('never starts a member again whose directory is lost, until it is moved', async () => {
+    const { hosts, a, c } = await withGroup()
+    c.crash(false)
+    await c.removeFiles('/data/groups/')
+    await hosts.run(c.start())
+    await expect(hosts.replica('c', 'g')).rejects.toMatchObject({ code: 'STOPPED', cause: { code: 'DISK_REPLACED' } })
+    expect(await c.files()).toEqual([])
+    await hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'c' }))
+    expect(await hosts.read('c', 'g')).toEqual([1])
+  })
+
+  it('confines a state machine that throws to its group', async () => {
+    const { hosts, a } = await withGroup()
+    await hosts.run(a.groups.create('h', hosts.limit))
+    await hosts.write('b', 'g', POISON)
+    await hosts.until(async () => (await listOn(a))[0]?.state === 'failed')
+    expect(await listOn(a)).toMatchObject([{ error: { code: 'STATE_MACHINE_FAILED' } }, { name: 'h', state: 'running' }])
+    await expect(hosts.replica('a', 'g')).rejects.toMatchObject({ code: 'STOPPED', cause: { code: 'STATE_MACHINE_FAILED' } })
+    await hosts.write('a', 'h', 2)
+    await hosts.write('c', 'g', 3)
+    expect([await hosts.read('a', 'h'), await hosts.read('b', 'g')]).toEqual([[2], [1, POISON, 3]])
+  })
+
+  it('repairs a corrupt log from the other hosts', async () => {
+    const { hosts, c } = await withGroup()
+    const { id } = await hosts.replica('c', 'g')
+    c.crash(false)
+    const log = (await c.files()).find((path) => path.includes(formatId(id)) && path.endsWith('.wal')) ?? ''
+    c.fileSystem.flipBit(log, 20, 0)
+    await hosts.run(c.start())
+    expect(await hosts.read('c', 'g')).toEqual([1])
+    expect((await hosts.replica('c', 'g')).id).toBe(id)
+  })
+
+  it('reports a disk that refuses a new group, and creates it when the fault has passed', async () => {
+    const { hosts, a, c } = await withGroup()
+    c.fileSystem.failNext({ operation: 'create', code: 'ENOSPC', pathContains: 'spare', times: 1000 })
+    await hosts.run(a.groups.create('h', hosts.limit))
+    await hosts.until(async () => (await listOn(c))[1]?.state === 'failed')
+    expect(await listOn(c)).toMatchObject([{ state: 'running' }, { error: { code: 'DISK_FULL' } }])
+    c.fileSystem.clearFaults()
+    await settle(hosts)
+    expect(await hosts.read('c', 'h')).toEqual([])
+  })
+})
+
+describe('a power loss in the middle of a call', () => {
+  interface Case {
+    readonly call: (hosts: TestHosts, a: TestHost) => Promise<void>
+    /** What each host has afterwards, if the call has taken effect. */
+    readonly after: Readonly<Record<string, Record<string, number[]>>>
+  }
+  const g = { g: [1] }
+  const BEFORE = { a: g, b: g, c: g, d: {} }
+  const [both, restored] = [{ g: [1], h: [] }, { g: [7, 8] }]
+  const CASES: Readonly<Record<string, Case>> = {
+    create: { call: ({ limit }, a) => a.groups.create('h', limit), after: { a: both, b: both, c: both, d: { h: [] } } },
+    move: { call: ({ limit }, a) => a.groups.move('g', { ...limit, from: 'a', to: 'd' }), after: { a: {}, b: g, c: g, d: g } },
+    restore: {
+      call: (_, a) => a.groups.restore('g', backup(), { timeoutMs: 60_000 }),
+      after: { a: restored, b: restored, c: restored, d: {} },
+    },
+    delete: { call: ({ limit }, a) => a.groups.delete('g', limit), after: { a: {}, b: {}, c: {}, d: {} } },
+  }
+
+  async function contents(hosts: TestHosts): Promise<object> {
+    const found: Record<string, Record<string, unknown>> = {}
+    for (const host of hosts.all) {
+      const own = (await listOn(host)).filter(({ state }) => state !== 'elsewhere')
+      const values: Record<string, unknown> = {}
+      for (const { name } of own) values[name] = await hosts.read(host.name, name)
+      expect(await directoriesOn(host)).toBe(own.length)
+      found[host.name] = values
+    }
+    return found
+  }
+
+  /** Crashes all hosts after the given number of syncs. Returns how many there were, and what the hosts then have. */
+  async function crashAt({ call }: Case, syncs: number): Promise<{ readonly seen: number; readonly found: object }> {
+    const { hosts, a } = await withGroup('abcd')
+    let [seen, isDone] = [0, false]
+    for (const { fileSystem } of hosts.all) {
+      fileSystem.beforeSync = () => (++seen > syncs ? new Promise(ignore) : Promise.resolve())
+    }
+    call(hosts, a).then(() => (isDone = true), ignore)
+    await hosts.until(() => isDone || seen > syncs)
+    for (const host of hosts.all) host.crash()
+    await hosts.start()
+    await settle(hosts)
+    return { seen, found: await contents(hosts) }
+  }
+
+  it.each(Object.entries(CASES))('leaves %s done or not begun, and no directory behind', { timeout: 60_000 }, async (_, one) => {
+    const whole = await crashAt(one, Infinity)
+    expect(whole.found).toEqual(one.after)
+    const outcomes: object[] = []
+    for (const share of [0, 0.2, 0.4, 0.6, 0.8]) outcomes.push((await crashAt(one, Math.floor(share * whole.seen))).found)
+    for (const found of outcomes) expect([BEFORE, one.after]).toContainEqual(found)
+    expect([outcomes[0], outcomes.at(-1)]).toEqual([BEFORE, one.after])
+  })
+})
+
+describe('many groups', () => {
+  const leadersOn = async (host: TestHost): Promise<string> =>
+    (await listOn(host))
+      .map(({ leader }) => leader ?? '?')
+      .sort()
+      .join('')
+
+  it('spreads first and second choices of leader evenly, and sends one message of heartbeats per tick', async () => {
+    const hosts = await new TestHosts('abc').start()
+    const [a, b, c] = hosts.all as [TestHost, TestHost, TestHost]
+    await hosts.run(Promise.all(['1', '2', '3', '4', '5', '6'].map((name) => a.groups.create(name, hosts.limit))))
+    await hosts.until(async () => (await leadersOn(a)) === 'aabbcc')
+    expect(new Set((await listOn(a)).map((group) => group.hosts.join(''))).size).toBe(6)
+
+    await hosts.clock.advanceAsync(3000)
+    const sizes: number[] = []
+    const stop = hosts.network.addFilter(({ from, to, message }) => {
+      const decoded = from === a.id && to === b.id && isLinkMessage(message) ? decodeLinkMessage(message) : null
+      if (decoded?.type === 'parcels') sizes.push(decoded.parcels.length)
+      return true
+    })
+    await hosts.clock.advanceAsync(3000)
+    stop()
+    // In each of ten ticks, one message has a's two heartbeats, and one its responses to those of b.
+    expect(sizes).toEqual(Array.from({ length: 20 }, () => 2))
+
+    await hosts.run(c.groups.close())
+    expect(await leadersOn(a)).toBe('aaabbb')
+    c.crash(false)
+    await hosts.run(c.start())
+    await hosts.until(async () => (await leadersOn(a)) === 'aabbcc')
+  })
+})

@@ -1,0 +1,235 @@
+/** Runs hosts on the in-memory ports, with the production lifecycle for the list and for each group. */
+import { asMemberId, type Member, type MemberId } from '../base/types.js'
+import { crc32 } from '../log/crc32.js'
+import { Lifecycle } from '../member/lifecycle.js'
+import type { MemberPorts, ReplicaSettings } from '../member/options.js'
+import { changesAtLeader } from '../member/leader-calls.js'
+import type { Clock } from '../ports/clock.js'
+import type { StateMachine } from '../ports/state-machine.js'
+import type { Transport } from '../ports/transport.js'
+import { retryCall } from '../replica/calls/retry.js'
+import type { Replica } from '../replica/replica.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { MemoryNetwork } from '../testing/memory/memory-transport.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
+import { GroupHost } from './group-host.js'
+import { GroupList, LIST_RESULTS, type ListResult } from './group-list.js'
+import { HOST_TIMEOUTS, type OpenedMember } from './ports.js'
+import { SharedLink } from './shared-link.js'
+
+/** A command with this byte makes the state machine throw on host a. */
+export const POISON = 255
+const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined }
+
+export async function* chunksOf(...values: number[]): AsyncGenerator<Uint8Array> {
+  yield Uint8Array.from(values)
+}
+
+/** Keeps the first byte of each command. */
+function byteList(host: string): StateMachine<unknown, unknown, number[]> {
+  let values: number[] = []
+  return {
+    apply: (batch) =>
+      batch.map(({ command: [value = 0] }) => {
+        if (value === POISON && host === 'a') throw new Error('a bug in the state machine')
+        return values.push(value)
+      }),
+    query: () => [...values],
+    snapshot: () => chunksOf(...values),
+    restore: async (chunks) => {
+      values = []
+      for await (const chunk of chunks) values.push(...chunk)
+    },
+  }
+}
+
+interface Running extends OpenedMember {
+  readonly replica: Replica
+  readonly change: Replica['changeMembership']
+}
+
+async function runMember(
+  ports: Omit<MemberPorts, 'kind' | 'logger' | 'crc32'>,
+  settings: () => ReplicaSettings<unknown, unknown, unknown>,
+  onReplica?: (replica: Replica) => void,
+): Promise<Running> {
+  const lifecycle = new Lifecycle({
+    ...ports,
+    kind: 'replica',
+    logger: SILENT,
+    crc32,
+    open: async (context) => (await context.startReplica({ ...settings(), core: HOST_TIMEOUTS })).replica,
+    serve: (replica) => {
+      onReplica?.(replica)
+      return { replica, change: changesAtLeader(replica, ports.clock), changeMembership: () => Promise.resolve() }
+    },
+  })
+  await lifecycle.start()
+  return {
+    get replica() {
+      return lifecycle.front.replica
+    },
+    change: (changes, call) => lifecycle.front.change(changes, call),
+    closed: lifecycle.stopped,
+    close: (options) => lifecycle.close(options),
+  }
+}
+
+export class TestHost {
+  readonly name: string
+  id: MemberId
+  fileSystem: MemoryFileSystem = new MemoryFileSystem()
+  groups!: GroupHost<Running>
+  list!: GroupList
+  listMember!: Running
+  readonly #hosts: TestHosts
+  /** The memory file system does not list directories. */
+  readonly #roots = new Set<string>()
+  #kill = (): void => undefined
+
+  constructor(hosts: TestHosts, name: string, id: MemberId) {
+    this.#hosts = hosts
+    this.name = name
+    this.id = id
+  }
+
+  async start({ replaceLostDisk = false } = {}): Promise<void> {
+    const { clock: real, random, network, founders } = this.#hosts
+    const { name, id, fileSystem } = this
+    let isAlive = true
+    let transport: Transport | undefined
+    const clock: Clock = {
+      now: () => real.now(),
+      setTimer: (ms, callback) => real.setTimer(ms, () => isAlive && callback()),
+      defer: (callback) => real.defer(() => isAlive && callback()),
+    }
+    this.#kill = () => {
+      isAlive = false
+      void transport?.close()
+    }
+    const makeDirectory = fileSystem.makeDirectory.bind(fileSystem)
+    fileSystem.makeDirectory = (path) => makeDirectory(path).then(() => void this.#roots.add(path))
+    const [link, list] = [new SharedLink(clock), new GroupList()]
+    const ports = { clock, random, fileSystem, crc32, name, directory: '/data', bootId: 'one boot' }
+    const own = {
+      identity: { clusterId: 1, memberId: id },
+      members: founders.some((founder) => founder.id === id) ? founders : [],
+      network: link.share({ ...link.network, createTransport: () => (transport = network.transport(id)) }),
+      storage: { segmentBytes: 64 * 1024 },
+    }
+    const listMember = await runMember({ ...ports, ...own }, () => ({ stateMachine: list, exactlyOnce: LIST_RESULTS }))
+    Object.assign(this, { list, listMember })
+    this.groups = new GroupHost({
+      ...ports,
+      ...HOST_TIMEOUTS,
+      logger: SILENT,
+      link,
+      list,
+      listReplica: () => listMember.replica as Replica<ListResult>,
+      replaceLostDisk,
+      openMember: ({ settings, onReplica, ...member }) =>
+        runMember({ ...ports, ...member }, () => ({ ...settings, stateMachine: byteList(name), exactlyOnce: true }), onReplica),
+      removeDirectory: (path) => this.removeFiles(path, fileSystem),
+    })
+  }
+
+  /** Stops at once. With `losesPower`, what was not synced is lost. */
+  crash(losesPower = true): void {
+    this.#kill()
+    this.fileSystem.beforeOperation = null
+    const survivor = this.fileSystem.fork()
+    if (losesPower) survivor.crash()
+    this.fileSystem = survivor
+  }
+
+  async #directoriesIn(root: string, fileSystem: MemoryFileSystem): Promise<string[]> {
+    const known = [...this.#roots].filter((path) => path.startsWith(root))
+    const present = await Promise.all(known.map((path) => fileSystem.exists(path)))
+    return known.filter((_, at) => present[at])
+  }
+
+  async removeFiles(root: string, fileSystem: MemoryFileSystem = this.fileSystem): Promise<void> {
+    for (const directory of await this.#directoriesIn(root, fileSystem)) {
+      for (const name of await fileSystem.list(directory)) await fileSystem.remove(`${directory}/${name}`)
+      await fileSystem.syncDirectory(directory)
+    }
+  }
+
+  /** The paths of all files of groups. */
+  async files(): Promise<string[]> {
+    const directories = await this.#directoriesIn('/data/groups/', this.fileSystem)
+    const listed = await Promise.all(directories.map(async (path) => (await this.fileSystem.list(path)).map((name) => `${path}/${name}`)))
+    return listed.flat()
+  }
+}
+
+const memberOf = ({ id, name }: TestHost): Member => ({ id, name, address: name, clientAddress: '' })
+
+export class TestHosts {
+  readonly clock: ManualClock = new ManualClock()
+  readonly random: SeededRandom
+  readonly network: MemoryNetwork
+  readonly all: readonly TestHost[]
+  readonly founders: readonly Member[]
+
+  constructor(names: string, seed = 1) {
+    this.random = new SeededRandom(seed)
+    this.network = new MemoryNetwork(this.clock, this.random, { minDelayMs: 1, maxDelayMs: 1 })
+    this.all = names.split('').map((name, at) => new TestHost(this, name, asMemberId(at + 1)))
+    this.founders = this.all.map(memberOf)
+  }
+
+  get limit(): { readonly untilMs: number } {
+    return { untilMs: this.clock.now() + 60_000 }
+  }
+
+  host(name: string): TestHost {
+    return this.all.find((host) => host.name === name) as TestHost
+  }
+
+  /** Lets time pass, an event at a time, until `condition` holds. */
+  async until(condition: () => boolean | Promise<boolean>): Promise<void> {
+    const untilMs = this.clock.now() + 120_000
+    while (!(await condition())) {
+      if (this.clock.now() > untilMs) throw new Error('the condition did not come true')
+      await this.clock.advanceAsync(Math.max(1, (this.clock.nextDueMs ?? 0) - this.clock.now()))
+    }
+  }
+
+  async run<Value>(work: Promise<Value>): Promise<Value> {
+    let isSettled = false
+    const settle = (): void => void (isSettled = true)
+    work.then(settle, settle)
+    await this.until(() => isSettled)
+    return work
+  }
+
+  async start(): Promise<this> {
+    await this.run(Promise.all(this.all.map((host) => host.start())))
+    return this
+  }
+
+  async replica(host: string, group: string): Promise<Replica> {
+    return (await this.run(this.host(host).groups.group(group, this.limit))).replica
+  }
+
+  async write(host: string, group: string, value: number): Promise<void> {
+    await this.run((await this.replica(host, group)).propose(Uint8Array.of(value), this.limit))
+  }
+
+  async read(host: string, group: string): Promise<unknown> {
+    const replica = await this.replica(host, group)
+    await this.run(replica.waitFor('caught-up', this.limit))
+    return replica.query(null)
+  }
+
+  /** Gives a host that has crashed an empty disk and a new id in the list, as `replaceLostDisk` does through the peer port. */
+  async replaceDisk(host: TestHost, through: TestHost): Promise<void> {
+    const { id } = host
+    Object.assign(host, { id: asMemberId(id + 100), fileSystem: new MemoryFileSystem() })
+    const change = (call: object) => through.listMember.change([{ type: 'replace', id, member: memberOf(host) }], call)
+    await this.run(through.listMember.replica.waitFor('caught-up', this.limit))
+    await this.run(retryCall(this.clock, this.limit, change))
+  }
+}
