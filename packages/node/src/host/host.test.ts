@@ -75,7 +75,9 @@ it('creates, moves, restores and deletes groups, and survives a restart and a lo
     return host
   }
   const odd = '../"x"\n'
-  let [a, b, c] = await Promise.all([open('a'), open('b'), open('c')])
+  const first = await Promise.all([open('a'), open('b'), open('c')])
+  let [a, , c] = first
+  const [, b] = first
   await Promise.all([a.create('one'), b.create(odd)])
   expect([await add(c, 'one', 2), await add(a, odd, 5), await read(b, 'one')]).toEqual([2, 5, 2])
   await expect((await a.group('one')).removeMember('b')).rejects.toMatchObject({ code: 'INVALID' })

@@ -56,18 +56,18 @@ export async function openHost<Result, Query, Answer>(
     busyPolling: false,
     snapshots: { maxLogBytes: LIST_LOG_BYTES },
   }
-  let groups: GroupHost<NodeReplica<Result, Query, Answer>> | undefined
+  let closeGroups = (): Promise<void> => Promise.resolve()
   let ports: NodePorts | undefined
   const member = await openNodeMember(
     { ...options, call, cluster, deadlineMs: MEMBERSHIP_DEADLINE_MS, shareNetwork: (network) => link.share(network) },
     async (locked) => {
       ports = locked
-      return { kind: 'host', reopens: true, settings: () => listSettings, close: () => groups?.close() }
+      return { kind: 'host', reopens: true, settings: () => listSettings, close: () => closeGroups() }
     },
   )
   invariant(ports !== undefined, 'a member that has opened has its ports')
   const plan = { ...options, settings, ports, token: cluster.token }
-  groups = new GroupHost({
+  const groups = new GroupHost({
     ...ports,
     name: cluster.own.name,
     logger: options.logger ?? errorsAsWarnings(warnerOf(`${call}: ${options.dataDir}`, undefined)),
@@ -79,8 +79,9 @@ export async function openHost<Result, Query, Answer>(
     openMember: (group) => openGroup(plan, group),
     removeDirectory: (path) => removeDirectory(plan.ports.fileSystem, path),
   })
+  closeGroups = () => groups.close()
   // The list's member may have failed while it waited to join.
-  void member.replica.closed.then(() => groups.close())
+  void member.replica.closed.then(closeGroups)
   return hostCalls(groups, member)
 }
 

@@ -194,7 +194,7 @@ export class GroupHost<Opened extends OpenedMember> {
       if (!known.includes(host))
         throw new BalsaError('MEMBER_UNKNOWN', `there is no host ${JSON.stringify(host)}`, { hint: `The hosts are ${known.join(', ')}.` })
     }
-    return hosts
+    return hosts as readonly string[]
   }
 
   #listed(name: string): ListedGroup {

@@ -18,7 +18,7 @@ export interface GroupMemberPorts extends Pick<MemberPorts, 'directory' | 'ident
   /** The settings to add to those of `startReplica`. */
   readonly settings: Pick<ReplicaSettings<unknown, unknown, unknown>, 'addressOf' | typeof TICKS>
   /** Must be called with each replica that the member opens. */
-  onReplica(replica: Replica): void
+  readonly onReplica: (replica: Replica) => void
 }
 
 export interface OpenedMember {
