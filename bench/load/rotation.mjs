@@ -42,18 +42,23 @@ export function startSide(commands) {
   return async (load, ms) => Math.max(...(await Promise.all(askers.map((ask) => ask(`${load.replace(':', ' ')} ${ms}\n`)))))
 }
 
+/** Returns the calls per second of `callers` loops. @param {() => unknown} call @param {number} callers @param {number} ms */
+export async function rateOf(call, callers, ms) {
+  const startMs = performance.now()
+  let count = 0
+  const repeat = async () => {
+    for (; performance.now() < startMs + ms; count++) await call()
+  }
+  await Promise.all(Array.from({ length: callers }, repeat))
+  return (1000 * count) / (performance.now() - startMs)
+}
+
 /** The other end of `startSide`. @param {(work: string) => (() => unknown) | null} callOf null if this process has no callers */
 export async function serveTurns(callOf) {
   for await (const line of createInterface(process.stdin)) {
     const [work = '', callers, ms] = line.split(' ')
-    const [call, startMs] = [callOf(work), performance.now()]
-    const endMs = startMs + Number(ms)
-    let count = 0
-    const repeat = async () => {
-      for (; performance.now() < endMs; count++) await call?.()
-    }
-    if (call !== null) await Promise.all(Array.from({ length: Number(callers) }, repeat))
-    console.log(String((1000 * count) / (performance.now() - startMs)))
+    const call = callOf(work)
+    console.log(String(call === null ? 0 : await rateOf(call, Number(callers), Number(ms))))
   }
   process.exit()
 }

@@ -1,0 +1,14 @@
+// @ts-check
+import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+
+/** A state machine that counts the bytes of its commands, so that a benchmark measures only Balsa. */
+export function byteCounter() {
+  let bytes = 0
+  return {
+    apply: (/** @type {readonly { command: Uint8Array }[]} */ batch) => batch.map(({ command }) => (bytes += command.length)),
+    query: () => bytes,
+    snapshot: () => Readable.from([Buffer.from(String(bytes))]),
+    restore: async (/** @type {AsyncIterable<Uint8Array>} */ chunks) => void (bytes = Number(await text(chunks))),
+  }
+}
