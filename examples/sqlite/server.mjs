@@ -1,76 +1,56 @@
-// One member: `node server.mjs a`. It serves SQL over HTTP, and any member takes any request.
+// One host: `node server.mjs NAME HTTP_PORT`, and a host that was added later also gets its peer address. README.md lists the calls.
 import { createServer } from 'node:http'
-import { join } from 'node:path'
-import { buffer } from 'node:stream/consumers'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { Replica } from 'balsa'
-import { parse, SqlMachine } from './machine.mjs'
+import { Host } from 'balsa'
+import { openLedger } from './machine.mjs'
 
-const { DATA = 'data', PEER_PORTS = '7001,7002,7003', HTTP_PORTS = '8001,8002,8003', MAX_LOG_BYTES = 64 * 2 ** 20 } = process.env
-const NAMES = ['a', 'b', 'c']
-const TIMEOUT_MS = 10_000
-const MAX_BODY_BYTES = 2 ** 20
-const [, , id = 'a'] = process.argv
-const portOf = (ports, name) => Number(ports.split(',')[NAMES.indexOf(name)])
+const { DATA = 'data', HOSTS = '{"a": "127.0.0.1:7001", "b": "127.0.0.1:7002", "c": "127.0.0.1:7003"}', OPTIONS = '{}' } = process.env
+const [, , id, port, joinAs] = process.argv
+const LIMIT = { timeoutMs: 10_000 }
 
-const replica = await Replica.open({
+const host = await Host.open({
   id,
-  members: Object.fromEntries(NAMES.map((name) => [name, `127.0.0.1:${portOf(PEER_PORTS, name)}`])),
-  dataDir: join(DATA, id, 'raft'),
-  stateMachine: () => new SqlMachine(join(DATA, id, 'sql')),
-  forwarding: true,
+  hosts: JSON.parse(HOSTS),
+  joinAs,
+  dataDir: `${DATA}/${id}`,
+  stateMachine: ({ directory }) => openLedger(directory),
+  exactlyOnce: true,
   replaceLostDisk: true,
-  // Restoring a large backup takes a while, and the other members wait for it.
-  openTimeoutMs: Infinity,
   waitForDataDirMs: 60_000,
-  snapshots: { maxLogBytes: Number(MAX_LOG_BYTES) },
+  ...JSON.parse(OPTIONS),
 })
 
-// Even a write with an unknown outcome may be repeated, because the state machine recognizes its id.
-async function retried(call) {
-  const endMs = performance.now() + TIMEOUT_MS
-  for (;;) {
-    try {
-      return await call({ timeoutMs: endMs - performance.now() })
-    } catch (error) {
-      await sleep(50)
-      if (performance.now() >= endMs || replica.status().state !== 'running') throw error
-    }
-  }
-}
-
 const routes = {
-  'POST /execute': async (body) => (await retried((limit) => replica.propose(body, limit))).result,
-  'POST /query': (body) => retried((limit) => replica.read(parse(body), limit)),
-  'POST /backup': () => replica.backup(join(DATA, `${id}.backup`)),
-  'GET /status': () => ({ ...replica.status(), peakMemoryBytes: process.resourceUsage().maxRSS * 1024 }),
+  'POST write': async ([tenant], body) => (await (await host.group(tenant)).propose(body, LIMIT)).result,
+  'GET read': async ([tenant]) => (await host.group(tenant)).read(null, LIMIT),
+  'GET list': () => host.list(),
+  'POST create': ([tenant]) => host.create(tenant),
+  'POST delete': ([tenant]) => host.delete(tenant),
+  'POST move': ([tenant, from, to]) => host.move(tenant, { from, to }),
+  'POST backup': async ([tenant]) => (await host.group(tenant)).backup(`${DATA}/${tenant}.backup`),
+  'POST restore': ([tenant]) => host.restore(tenant, `${DATA}/${tenant}.backup`),
+  'POST add-host': ([name, address]) => host.addHost(name, address),
 }
 
 async function handle(request) {
-  const { method, url, headers } = request
-  const route = routes[`${method} ${url}`]
+  const [, call, ...path] = request.url.split('/')
+  const route = routes[`${request.method} ${call}`]
   if (!route) return [404, { error: `use ${Object.keys(routes).join(', ')}` }]
-  if (headers.origin) return [403, { error: 'web pages may not use this service' }]
-  if (headers['transfer-encoding'] || Number(headers['content-length']) > MAX_BODY_BYTES)
-    return [413, { error: `send a Content-Length of at most ${MAX_BODY_BYTES}` }]
-  const result = await route(await buffer(request))
-  return ['error' in result ? 400 : 200, result]
+  if (request.headers.origin) return [403, { error: 'web pages may not use this service' }]
+  if (request.headers['transfer-encoding'] || request.headers['content-length'] > 2 ** 20) return [413, { error: 'send at most 1 MiB' }]
+  const result = (await route(path, Buffer.concat(await request.toArray()))) ?? {}
+  return [result.error ? 400 : 200, result]
 }
 
-const server = createServer((request, response) => {
-  void handle(request)
-    .catch((error) => [503, { error: error.message }])
-    .then(([status, body]) => response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`))
+// A refused call has changed nothing. After any other error, the outcome is unknown.
+const asResponse = ({ family, code, message }) => [family === 'refused' ? 409 : 503, { error: message, code }]
+
+const server = createServer(async (request, response) => {
+  const [status, body] = await handle(request).catch(asResponse)
+  response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`)
 })
-server.listen(portOf(HTTP_PORTS, id), '127.0.0.1', () => console.log(`${id} serves http://127.0.0.1:${server.address().port}`))
+server.listen(Number(port), '127.0.0.1', () => console.log(`${id} serves http://127.0.0.1:${port}`))
 
-for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.on(signal, () => {
-    // Free the port first: a successor takes it as soon as the directory is unlocked.
-    server.close()
-    void replica.close({ transferLeadership: true })
-  })
-}
-if (await replica.closed) process.exitCode = 1
-server.close()
-setTimeout(() => server.closeAllConnections(), 1000).unref()
+// Free the port at once: a successor takes it as soon as the directory is unlocked.
+const stop = () => Promise.all([server.close(), host.close()])
+process.on('SIGINT', stop).on('SIGTERM', stop)
+process.exit((await host.closed) ? 1 : 0)

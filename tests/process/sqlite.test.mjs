@@ -1,10 +1,9 @@
 /**
- * Runs examples/sqlite from the tarball on Node.js 24, through crashes, a wiped member, an overlapping restart and a restore.
+ * Operates the ledger of examples/sqlite from the tarball on Node.js 24, while clients make transfers.
  * `BALSA_SQLITE_MB=200 node --test tests/process/sqlite.test.mjs` runs it with a large database.
  */
 import assert from 'node:assert/strict'
-import { randomBytes, randomUUID } from 'node:crypto'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -14,13 +13,16 @@ import { preferCondaForge } from '../compat/programs.mjs'
 import { codeOf } from '../docs/blocks.mjs'
 import { freePorts } from '../support/ports.mjs'
 import { packTarball } from '../support/tarball.mjs'
-import { NAMES, SqlService } from './sqlite/service.mjs'
+import { Clients, TENANTS } from './sqlite/clients.mjs'
+import { FIRST_HOSTS, LedgerService } from './sqlite/service.mjs'
 
+const PAGE = 'examples/sqlite/README.md'
 const MB = 1_000_000
 const SIZE_MB = Number(process.env['BALSA_SQLITE_MB'] ?? 4)
-const ROW_BYTES = 250_000
-/** How far a member's peak memory may rise after the first quarter of the data. A large run fails if a member holds a copy. */
+const MEMO_BYTES = 250_000
+/** How far a host's peak memory may rise after the first quarter of the data. A large run fails if a host holds a copy. */
 const MAX_GROWTH_MB = 120
+const [LARGE, RESTORED, DAMAGED] = TENANTS
 /** Node.js 24, reporting its tests as text and not to this process's runner. */
 const NODE = ['env', '-u', 'NODE_TEST_CONTEXT', 'node']
 const cwd = mkdtempSync(join(tmpdir(), 'balsa-sqlite-'))
@@ -32,60 +34,58 @@ before(async () => {
   await succeed(['tar', '-xzf', await packTarball(cwd), '--strip-components=1', '-C', installed])
   // Borrow the checkout's dependencies. tests/release/install.long.test.mjs covers their installation.
   symlinkSync(join(root, 'node_modules'), join(installed, 'node_modules'))
-  cpSync(join(installed, 'examples/sqlite'), cwd, { recursive: true })
+  for (const target of [cwd, join(cwd, 'next')]) cpSync(join(installed, 'examples/sqlite'), target, { recursive: true })
+  appendFileSync(join(cwd, 'next/ledger.mjs'), codeOf(PAGE, 'js'))
 })
 after(() => rmSync(cwd, { recursive: true, force: true }))
 
 async function serviceIn(t, data) {
-  const service = new SqlService(cwd, await freePorts(6), { DATA: data, MAX_LOG_BYTES: String(Math.min(16, SIZE_MB / 8) * MB) })
+  const options = { maxLogBytes: Math.min(16, SIZE_MB / 8) * MB, divergenceCheckMs: 1000 }
+  const service = new LedgerService(cwd, await freePorts(8), { DATA: data, OPTIONS: JSON.stringify(options) })
   t.after(() => service.close())
   return service
 }
 
 const runSql = (file, sql) =>
-  succeed(['node', '-e', "new (require('node:sqlite').DatabaseSync)(process.argv[1]).exec(process.argv[2])", file, sql], { cwd })
+  succeed(
+    ['node', '-e', "new (require('node:sqlite').DatabaseSync)(process.argv[1], { timeout: 60000 }).exec(process.argv[2])", file, sql],
+    { cwd },
+  )
 
-const restore = (file, data) =>
-  succeed(['node', 'node_modules/balsa/packages/balsa/bin/balsactl.js', 'snapshot', 'restore', file, '--data-dir', `${data}/a/raft`], {
-    cwd,
-  })
-
-test("the SQL example's state machine keeps members equal, whatever a request contains", async () => {
+test("the ledger's state machine conforms, and refuses bad commands", async () => {
   assert.match(await succeed([...NODE, join(root, 'tests/process/sqlite/machine-checks.mjs')]), /fail 0/)
 })
 
-test('the SQL example refuses every statement that plain SQLite refuses', async () => {
-  assert.match(await succeed([...NODE, join(root, 'tests/process/sqlite/plain-sqlite-checks.mjs')]), /fail 0/)
-})
-
-test('the SQL example does not start on a database that was copied into its directory', async () => {
-  mkdirSync(join(cwd, 'copied/a/sql'), { recursive: true })
-  await runSql('copied/a/sql/state.db', 'CREATE TABLE old AS SELECT 7 AS n')
-  const ports = await freePorts(6)
-  const settings = ['DATA=copied', 'BALSA_INSECURE=true', `HTTP_PORTS=${ports.slice(0, 3)}`, `PEER_PORTS=${ports.slice(3)}`]
-  const { code, err } = await execute('env', [...settings, 'node', 'server.mjs', 'a'], { cwd })
-  assert.equal(code, 1)
-  assert.match(err, /no applied index.*import\.mjs/)
-})
-
-test('the SQL example names the Node.js that it needs', async () => {
+test('the ledger names the Node.js that it needs', async () => {
   const pretend = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'24.2.0'})"
   const { code, err } = await execute(process.execPath, ['--import', pretend, 'cluster.mjs'], { cwd })
   assert.equal(code, 1)
   assert.match(err, /needs Node.js 24.16 or later/)
 })
 
-test("the commands of the SQL example's page work, on an imported database", async (t) => {
-  await runSql('app.db', 'PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; CREATE TABLE old AS SELECT 7 AS n')
-  await succeed(['node', 'import.mjs', 'app.db', 'app.backup'], { cwd })
-  await restore('app.backup', 'imported')
+test("the commands of the ledger's page work, and so does an imported database", async (t) => {
   const service = await serviceIn(t, 'imported')
-  service.spawn('sh', '-c', `exec ${codeOf('examples/sqlite/README.md', 'sh', 0)}`)
-  await service.healthy()
-  const commands = codeOf('examples/sqlite/README.md', 'sh', 1).replace(/:800(\d)/g, (_, number) => `:${service.ports[number - 1]}`)
+  service.spawn('sh', '-c', `exec ${codeOf(PAGE, 'sh', 0)}`)
+  await service.healthy(FIRST_HOSTS)
+  const commands = codeOf(PAGE, 'sh', 1).replace(/:800(\d)/g, (_, number) => `:${service.ports[number - 1]}`)
   const { out } = await execute('sh', ['-ec', commands])
   assert.ok(out.endsWith(commands.split('# ')[1]), out)
-  for (const name of NAMES) assert.deepEqual(await service.rows(name, 'SELECT n FROM old'), [{ n: 7 }])
+
+  await runSql('app.db', "PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; CREATE TABLE accounts AS SELECT 'old' AS name, 7 AS balance")
+  await succeed(['node', 'import.mjs', 'app.db', 'imported/legacy.backup'], { cwd })
+  await service.call('b', 'restore/legacy')
+  for (const name of FIRST_HOSTS) assert.deepEqual(await service.read(name, 'legacy'), { balances: { old: 7 }, transfers: 0 })
+
+  const outcomeOf = async (...request) => {
+    const { status, code } = await service.send('a', ...request)
+    return { status, code }
+  }
+  assert.deepEqual(await outcomeOf('write/acme', { type: 'transfer' }), { status: 409, code: 'INVALID' })
+  assert.deepEqual(await outcomeOf('move/acme'), { status: 409, code: 'INVALID' })
+  assert.deepEqual(await outcomeOf('add-host/e'), { status: 409, code: 'INVALID' })
+  assert.deepEqual(await outcomeOf('create'), { status: 409, code: 'INVALID' })
+  await service.call('c', 'delete/acme')
+  assert.deepEqual(await outcomeOf('read/acme'), { status: 409, code: 'GROUP_UNKNOWN' })
 })
 
 test("the groups guide's host finds its group again after a restart", async () => {
@@ -116,110 +116,116 @@ test("the Replica guide's machines keep their votes across a restart and refuse 
   await assert.rejects(run(onDisk), /no applied index: import them with Replica.createBackup/)
 })
 
-/** Adds rows at every member while `fault` runs and the cluster recovers, and sends each request twice. Returns the rows' ids. */
-async function writeDuring(service, fault) {
-  const ids = []
-  const recovered = new AbortController()
-  const write = async (name) => {
-    while (!recovered.signal.aborted) {
-      const id = randomUUID()
-      const statements = [{ sql: 'INSERT INTO writes VALUES (?)', params: [id] }]
-      assert.deepEqual(await service.execute(statements, [name, ...NAMES], id), await service.execute(statements, NAMES, id))
-      ids.push(id)
-    }
-  }
-  const progress = (target = ids.length + 10) => service.until('further writes', () => ids.length >= target)
-  const disturb = async () => {
-    await fault(progress)
-    await service.healthy()
-    await progress()
-  }
-  await Promise.all([
-    ...NAMES.map(write),
-    progress()
-      .then(disturb)
-      .finally(() => recovered.abort()),
-  ])
-  return ids
-}
+const FEE = { type: 'fee', account: 'fees', amount: 1 }
 
-/** Checks that each member has each write once, and that all rows are equal. Returns their hash. */
-async function verify(service, acknowledged) {
-  const hashes = new Set()
-  for (const name of NAMES) {
-    const found = (await service.rows(name, 'SELECT id FROM writes')).map(({ id }) => id)
-    assert.equal(found.length, acknowledged.length)
-    assert.deepEqual(new Set(found), new Set(acknowledged))
-    assert.deepEqual(await service.rows(name, 'SELECT sum(octet_length(text)) AS bytes FROM bulk'), [{ bytes: SIZE_MB * MB }])
-    hashes.add(await succeed(['node', join(root, 'tests/process/sqlite/digest.mjs'), `data/${name}/sql/state.db`], { cwd }))
-  }
-  assert.equal(hashes.size, 1, 'the databases differ')
-  return [...hashes][0]
-}
-
-const FAULTS = {
-  async 'kill -9 of the leader'(service, progress) {
-    const leader = NAMES[(await service.healthy()).findIndex(({ role }) => role === 'leader')]
-    await service.stop('SIGKILL', [service.members[leader]])
-    await progress()
+/** What an operator does or suffers, in this order. `clients.progress()` waits for further transfers of every tenant. */
+const STEPS = {
+  async 'kill -9 of a leader'(service, clients) {
+    const { leader } = (await service.healthy()).find(({ name }) => name === LARGE)
+    await service.stop('SIGKILL', leader)
+    await clients.progress()
     service.start(leader)
   },
-  async 'kill -9 of all members'(service) {
-    await service.stop('SIGKILL')
-    service.start(...NAMES)
+  async 'kill -9 of all hosts'(service) {
+    await service.stop('SIGKILL', ...FIRST_HOSTS)
+    for (const name of FIRST_HOSTS) service.start(name)
   },
-  async 'a wiped member, killed again when its snapshot has arrived'(service) {
-    await service.stop('SIGKILL', [service.members.b])
-    for (const name of readdirSync(join(cwd, 'data/b'))) rmSync(join(cwd, 'data/b', name), { recursive: true })
-    service.start('b')
-    await service.until('a snapshot', () =>
-      readdirSync(join(cwd, 'data/b'), { recursive: true }).some((name) => /\.snap(shot)?$/.test(name)),
-    )
-    await service.stop('SIGKILL', [service.members.b])
-    service.start('b')
-  },
-  async 'an overlapping restart'(service, progress) {
-    const earlier = service.members.c
+  async 'Ctrl-C, while the successor waits'(service, clients) {
+    const earlier = service.hosts.c
     const from = service.output.length
     service.start('c')
     await service.until('the successor to wait', () => service.output.includes('waiting for the data directory', from))
-    await progress()
-    await service.stop('SIGTERM', [earlier])
+    await clients.progress()
+    await service.stop('SIGINT', earlier)
+  },
+  async 'a fourth host, and a move to it'(service) {
+    await service.call('b', `add-host/d/${service.addresses.d}`)
+    service.start('d')
+    await service.call('c', `move/${LARGE}/a/d`)
+    assert.equal((await service.send('a', `read/${LARGE}`)).code, 'GROUP_ELSEWHERE')
+  },
+  async 'a lost disk, and kill -9 when a snapshot has arrived'(service) {
+    await service.stop('SIGKILL', 'b')
+    rmSync(join(cwd, 'data/b'), { recursive: true })
+    service.start('b')
+    await service.until('a snapshot', () => service.filesOf('b').some((name) => /^groups.*\.snap(shot)?$/.test(name)))
+    await service.stop('SIGKILL', 'b')
+    service.start('b')
+  },
+  async 'a restore'(service, clients) {
+    const backupBegan = clients.now()
+    await service.call('b', `backup/${RESTORED}`)
+    const backupEnded = clients.now()
+    await clients.progress()
+    const restoreBegan = clients.now()
+    await service.call('c', `restore/${RESTORED}`)
+    clients.restored(RESTORED, { backupBegan, backupEnded, restoreBegan, restoreEnded: clients.now() })
+  },
+  async 'a changed balance in one copy'(service) {
+    const { file } = (await service.copiesOn('a')).find(({ tenant }) => tenant === DAMAGED)
+    await runSql(file, "UPDATE accounts SET balance = balance + 1 WHERE name = 'fees'")
+    await service.untilFailed('a', [DAMAGED], 'CORRUPT')
+    await service.call('a', `move/${DAMAGED}/a/a`)
+  },
+  async 'a rolling deploy that adds a command'(service, clients) {
+    for (const name of ['b', 'd', 'a', 'c']) {
+      const { code } = await service.sendUntilDecided('b', `write/${LARGE}`, FEE)
+      assert.equal(code, name === 'b' ? 'INVALID' : 'FEATURE_UNAVAILABLE')
+      await service.stop('SIGINT', name)
+      service.start(name, 'next')
+      await service.healthy()
+    }
+    for (const tenant of TENANTS) {
+      const isApplied = async () => (await service.sendUntilDecided('b', `write/${tenant}`, FEE)).code !== 'FEATURE_UNAVAILABLE'
+      await service.until('the new command', isApplied)
+      clients.charged(tenant, FEE)
+    }
+  },
+  async 'a start of the old program'(service, clients) {
+    await service.stop('SIGINT', 'b')
+    service.start('b')
+    await service.untilFailed('b', TENANTS, 'NEWER_VERSION')
+    await clients.progress()
+    await service.stop('SIGINT', 'b')
+    service.start('b', 'next')
   },
 }
 
-test(`the SQL example keeps ${SIZE_MB} MB through crashes, a wiped member, an overlapping restart and a restore`, async (t) => {
+test(`the ledger applies each transfer once, and keeps ${SIZE_MB} MB, whatever happens to its hosts`, async (t) => {
   const service = await serviceIn(t, 'data')
+  const clients = new Clients(service)
   let limitMb
-  const checkMemory = async (step) => {
-    const peaks = (await service.healthy()).map(({ peakMemoryBytes }) => Math.round(peakMemoryBytes / MB))
+  const checkMemory = (step) => {
+    const peaks = service.peakMemoryBytes().map((bytes) => Math.round(bytes / MB))
     console.log(`${Math.round(performance.now() / 1000)} s, after ${step}: peak memory ${peaks.join(', ')} MB`)
     limitMb ??= Math.max(...peaks) + MAX_GROWTH_MB
-    assert.ok(Math.max(...peaks) <= limitMb, `after ${step}, the members have needed ${peaks.join(', ')} MB`)
+    assert.ok(Math.max(...peaks) <= limitMb, `after ${step}, the hosts have needed ${peaks.join(', ')} MB`)
   }
-  service.start(...NAMES)
-  await service.execute([{ sql: 'CREATE TABLE writes (id)' }, { sql: 'CREATE TABLE bulk (text)' }])
+  for (const name of FIRST_HOSTS) service.start(name)
+  await service.healthy()
+  await clients.createTenants()
   for (let quarter = 1; quarter <= 4; quarter++) {
-    for (let bytes = 0; bytes < (SIZE_MB * MB) / 4; bytes += ROW_BYTES)
-      await service.execute([{ sql: 'INSERT INTO bulk VALUES (?)', params: [randomBytes(ROW_BYTES / 2).toString('hex')] }])
-    await checkMemory(`${(SIZE_MB * quarter) / 4} MB`)
+    for (let bytes = 0; bytes < (SIZE_MB * MB) / 4; bytes += MEMO_BYTES) await clients.transferWithId(LARGE, MEMO_BYTES)
+    checkMemory(`${(SIZE_MB * quarter) / 4} MB`)
   }
-  const acknowledged = []
-  for (const [name, fault] of Object.entries(FAULTS)) {
-    acknowledged.push(...(await writeDuring(service, (progress) => fault(service, progress))))
-    await checkMemory(name)
+  await clients.during(async () => {
+    for (const [name, step] of Object.entries(STEPS)) {
+      await step(service, clients)
+      await service.healthy()
+      await clients.progress()
+      checkMemory(name)
+    }
+  })
+  await service.call('d', `backup/${LARGE}`)
+  await service.call('d', `restore/${LARGE}`)
+  const groups = await service.healthy()
+  checkMemory('a restore of the large tenant')
+  await service.stop('SIGINT', ...Object.keys(service.hosts))
+  const copies = (await Promise.all(Object.keys(service.hosts).map((name) => service.copiesOn(name)))).flat()
+  for (const { name, hosts } of groups) {
+    const own = copies.filter(({ tenant }) => tenant === name)
+    assert.deepEqual(own.map(({ host }) => host).sort(), hosts.toSorted(), `the hosts that have a copy of ${name}`)
+    for (const copy of own) assert.deepEqual(copy.rows, own[0].rows, `${name} differs on ${copy.host}`)
+    console.log(name, clients.verify(name, own[0].rows))
   }
-  const { path } = await service.call(['b'], '/backup', {})
-  await checkMemory('a backup')
-  const hash = await verify(service, acknowledged)
-  await service.stop('SIGTERM')
-  renameSync(path, join(cwd, 'saved.backup'))
-  rmSync(join(cwd, 'data'), { recursive: true })
-  await restore('saved.backup', 'data')
-  service.start(...NAMES)
-  await checkMemory('a restore')
-  assert.equal(await verify(service, acknowledged), hash)
-  await service.execute([{ sql: 'DELETE FROM writes' }], ['c'])
-  assert.deepEqual(await service.rows('b', 'SELECT * FROM writes'), [])
-  console.log(`${acknowledged.length} writes during the faults; the backup has ${statSync(join(cwd, 'saved.backup')).size} bytes`)
 })

@@ -1,24 +1,33 @@
-/** Runs the members of an installed examples/sqlite as processes, and calls them as a client would. */
+/** Runs the hosts of an installed examples/sqlite as processes, and calls them over HTTP. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { succeed } from '../../compat/checks.mjs'
 
-export const NAMES = ['a', 'b', 'c']
-const PATIENCE_MS = 180_000
+export const FIRST_HOSTS = ['a', 'b', 'c']
+const NAMES = [...FIRST_HOSTS, 'd']
+const PATIENCE_MS = 120_000
+/** V8 enlarges its young generation under load, which would look like a copy of the database. */
+const SMALL_HEAP = '--max-semi-space-size=4'
+/** Refusals that say nothing about the request. */
+const TRANSIENT = ['DEADLINE', 'NO_LEADER', 'STOPPED', 'ECONNREFUSED']
 
-export class SqlService {
+export class LedgerService {
   output = ''
-  /** The newest process of each member. */
-  members = {}
+  /** The newest process of each host. */
+  hosts = {}
   #running = new Set()
   #failure = null
 
   constructor(cwd, ports, env) {
     this.cwd = cwd
-    this.ports = ports.slice(0, 3)
-    this.env = { ...process.env, BALSA_SECRET: 's'.repeat(32), ...env, HTTP_PORTS: this.ports.join(), PEER_PORTS: ports.slice(3).join() }
+    this.ports = ports.slice(0, NAMES.length)
+    this.addresses = Object.fromEntries(NAMES.map((name, at) => [name, `127.0.0.1:${ports[NAMES.length + at]}`]))
+    const hosts = JSON.stringify(this.addresses, FIRST_HOSTS)
+    this.env = { ...process.env, BALSA_SECRET: 's'.repeat(32), ...env, HTTP_PORTS: this.ports.join(), HOSTS: hosts }
   }
 
   spawn(program, ...args) {
@@ -32,58 +41,105 @@ export class SqlService {
     return child
   }
 
-  start(...names) {
-    for (const name of names) this.members[name] = this.spawn('node', 'server.mjs', name)
+  /** `release` is the folder that has the program. */
+  start(name, release = '.') {
+    const joinAs = FIRST_HOSTS.includes(name) ? [] : [this.addresses[name]]
+    this.hosts[name] = this.spawn('node', SMALL_HEAP, `${release}/server.mjs`, name, this.ports[NAMES.indexOf(name)], ...joinAs)
   }
 
-  async stop(signal, children = [...this.#running]) {
+  /** Each target is a host's name or a process. */
+  async stop(signal, ...targets) {
+    const children = targets.map((target) => (typeof target === 'string' ? this.hosts[target] : target))
     await Promise.all(children.filter((child) => child.kill(signal)).map((child) => once(child, 'exit')))
     assert.equal(this.#failure, null, this.output)
   }
 
   async close() {
-    await this.stop('SIGTERM').finally(() => (this.#failure ??= 'the test has ended'))
+    await this.stop('SIGTERM', ...this.#running).finally(() => (this.#failure ??= 'the test has ended'))
   }
 
   async until(what, probe) {
-    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs && this.#failure === null; await sleep(100)) {
+    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs && this.#failure === null; await sleep(50)) {
       const found = await probe()
       if (found) return found
     }
-    return assert.fail(`${this.#failure ?? 'timed out'} while waiting for ${what}\n${this.output}`)
+    const lists = await Promise.all(NAMES.map(async (name) => `${name}: ${JSON.stringify(await this.send(name, 'list'))}`))
+    return assert.fail(`${this.#failure ?? 'timed out'} while waiting for ${what}\n${this.output}\n${lists.join('\n')}`)
   }
 
-  /** Repeats a request at the named members in turn, until one serves it. */
-  async call(names, path, body) {
-    let attempt = 0
-    const result = await this.until(`${path} at ${names}`, () => {
-      const port = this.ports[NAMES.indexOf(names[attempt++ % names.length])]
-      return fetch(`http://127.0.0.1:${port}${path}`, body && { method: 'POST', body: JSON.stringify(body) })
-        .then(async (response) => [await response.json(), response.status])
-        .then(
-          ([json, status]) => status !== 503 && json,
-          () => null,
-        )
+  /** Sends one request. A refused connection counts as a refusal, and a broken one as an unknown outcome. */
+  async send(name, path, request) {
+    const options = /^(read|list)/.test(path) ? {} : { method: 'POST', body: JSON.stringify(request) }
+    try {
+      const response = await fetch(`http://127.0.0.1:${this.ports[NAMES.indexOf(name)]}/${path}`, options)
+      const body = await response.json()
+      return { status: response.status, code: body.code, body }
+    } catch ({ cause }) {
+      return { status: cause?.code === 'ECONNREFUSED' ? 409 : 503, code: cause?.code }
+    }
+  }
+
+  /** Repeats a request until the host serves it or refuses it for a lasting reason. */
+  sendUntilDecided(name, path, request) {
+    return this.until(`${path} at ${name}`, async () => {
+      const response = await this.send(name, path, request)
+      return !TRANSIENT.includes(response.code) && response
     })
-    assert.equal(result.error, undefined)
-    return result
   }
 
-  execute(statements, names = NAMES, id = randomUUID()) {
-    return this.call(names, '/execute', { id, statements })
+  /** Returns the result of a request that must succeed. */
+  async call(name, path, request) {
+    const { status, body } = await this.sendUntilDecided(name, path, request)
+    assert.equal(status, 200, `${path} at ${name}: ${JSON.stringify(body)}\n${this.output}`)
+    return body
   }
 
-  async rows(name, sql, params) {
-    return (await this.call([name], '/query', { sql, params })).rows
+  read(name, tenant) {
+    return this.call(name, `read/${tenant}`)
   }
 
-  /** Waits until all three members vote and serve, and returns their statuses. */
-  healthy() {
-    return this.until('three voters', async () => {
-      for (const name of NAMES) await this.rows(name, 'SELECT 1')
-      const all = await Promise.all(NAMES.map((name) => this.call([name], '/status')))
-      const votes = ({ id, configuration }) => configuration.voters.includes(id) && configuration.votersOutgoing.length === 0
-      return all.every(votes) && all.some(({ role }) => role === 'leader') && all
+  /** Waits until no move is pending, and every member of every group has a leader and has caught up. Returns the groups. */
+  healthy(names = Object.keys(this.hosts)) {
+    const isWell = ({ state, leader, moves }) => moves.length === 0 && (state === 'elsewhere' || (state === 'running' && leader !== null))
+    return this.until('healthy groups', async () => {
+      const lists = await Promise.all(names.map((name) => this.send(name, 'list')))
+      if (!lists.every(({ status, body }) => status === 200 && body.every(isWell))) return null
+      const groups = lists[0].body
+      const reads = await Promise.all(groups.flatMap(({ name, hosts }) => hosts.map((host) => this.send(host, `read/${name}`))))
+      return reads.every(({ status }) => status === 200) && groups
     })
+  }
+
+  untilFailed(name, tenants, code) {
+    return this.until(`${tenants} to stop on ${name} with ${code}`, async () => {
+      const { status, body } = await this.send(name, 'list')
+      return status === 200 && tenants.every((tenant) => body.some((group) => group.name === tenant && group.error?.code === code))
+    })
+  }
+
+  /** Returns nothing if a directory disappears during the listing. */
+  filesOf(name) {
+    try {
+      return readdirSync(join(this.cwd, this.env.DATA, name), { recursive: true })
+    } catch (error) {
+      if (error.code !== 'ENOENT') throw error
+      return []
+    }
+  }
+
+  /** Reads each database of a host from its file. An account named `of-TENANT` tells whose it is. */
+  async copiesOn(host) {
+    const names = await this.until(`the files of ${host}`, () => {
+      const found = this.filesOf(host).filter((name) => name.endsWith('ledger.db'))
+      return found.length > 0 && found
+    })
+    const files = names.map((name) => join(this.cwd, this.env.DATA, host, name))
+    const dumps = JSON.parse(await succeed(['node', join(import.meta.dirname, 'dump.mjs'), ...files]))
+    const tenantOf = ({ accounts }) => accounts.find(({ name }) => name.startsWith('of-')).name.slice('of-'.length)
+    return dumps.map((rows, at) => ({ host, file: files[at], rows, tenant: tenantOf(rows) }))
+  }
+
+  peakMemoryBytes() {
+    return Object.values(this.hosts).map(({ pid }) => 1024 * Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]))
   }
 }
