@@ -7,7 +7,7 @@ import { MemoryFileSystem } from '../../testing/memory/memory-file-system.js'
 import { SeededRandom } from '../../testing/memory/seeded-random.js'
 import { DiskWordList, FILE, type Syncs } from '../disk-word-list.test-support.js'
 import { type TestMember, TestReplicas } from '../replicas.test-support.js'
-import { bytesOf, type WordList } from '../word-list.test-support.js'
+import { bytesOf, WordList } from '../word-list.test-support.js'
 
 const words = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, at) => `w${from + at}`)
 const durableOf = ({ machine }: TestMember): DiskState => (machine as DiskWordList).durable
