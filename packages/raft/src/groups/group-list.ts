@@ -101,7 +101,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     return this.#staged
   }
 
-  /** The members whose directories are to be deleted. Nothing else allows that: a member that is merely absent may be newer than the list. */
+  /** The members whose directories are to be deleted. Mere absence never allows that, because the list may be stale. */
   get retired(): ReadonlyMap<MemberId, HostedMember> {
     return this.#retired
   }
