@@ -32,7 +32,7 @@ describe('ReplicaStore over a scripted replica', () => {
   let outcomes: (CommandResult | BalsaError)[]
   /** Errors for the next reads to throw. */
   let refusals: BalsaError[]
-  let asked: string[]
+  let asked: unknown[]
   let leaderId: MemberId
   let proposed: string[]
 
