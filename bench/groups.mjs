@@ -7,9 +7,9 @@
  *
  *   --groups N       the number of groups (300)
  *   --only LIST      loads of the busy group, as BYTES:CALLERS
- *   --rounds N       turns for each load and side (7)
- *   --turn-ms N      the length of a turn (700)
- *   --warm-up-ms N   the warm-up for each load and side (3000)
+ *   --rounds N       turns for each load and side (11)
+ *   --turn-ms N      the length of a turn (350)
+ *   --warm-up-ms N   the warm-up for each load and side (2000)
  */
 import { execFileSync, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -20,7 +20,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
 import { freePorts, HOST } from '../tests/support/ports.mjs'
-import { compare, ROTATION_FLAGS, scratchDirectory } from './load/rotation.mjs'
+import { compare, scratchDirectory } from './load/rotation.mjs'
 import { cpuMsOf } from './load/servers.mjs'
 
 const IDS = ['a', 'b', 'c']
@@ -30,9 +30,9 @@ const SETTLE_LIMIT_MS = 45_000
 const flags = readFlags(import.meta.url, {
   groups: { type: 'string', default: '300' },
   only: { type: 'string', default: '256:1,256:64' },
-  rounds: { type: 'string', default: '7' },
-  'turn-ms': ROTATION_FLAGS['turn-ms'],
-  'warm-up-ms': ROTATION_FLAGS['warm-up-ms'],
+  rounds: { type: 'string', default: '11' },
+  'turn-ms': { type: 'string', default: '350' },
+  'warm-up-ms': { type: 'string', default: '2000' },
 })
 if (!flags.only.split(',').every((load) => /^[1-9]\d{0,5}:[1-9]\d{0,3}$/.test(load))) refuse('--only takes loads such as 256:1,256:64')
 const names = Array.from({ length: wholeNumber('groups', flags.groups, 1) }, (_, at) => `tenant-${at}`)
