@@ -44,6 +44,7 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   create(name: string, options?: HostCallOptions & { readonly hosts?: readonly string[] }): Promise<void>
   /**
    * Returns this host's member of a group. Call it for each request, because a move or a restore closes the earlier member.
+   * Unlike those of a lone replica, its linearizable reads wait for a leader.
    * @throws GROUP_UNKNOWN, GROUP_ELSEWHERE, DEADLINE, or STOPPED with the error that stopped the member as its `cause`.
    */
   group(name: string, options?: HostCallOptions): Promise<NodeReplica<Result, Query, Answer>>

@@ -117,6 +117,30 @@ it('creates, moves, restores and deletes groups, and survives a restart and a lo
   expect((await c.list()).map(({ name, hosts }) => [name, hosts.toSorted()])).toEqual([[odd, ['b', 'c', 'd']]])
 })
 
+it('lets a read wait for a leader, within its time limit', { timeout: 60_000 }, async () => {
+  const [addressA = '', addressB = ''] = await freeAddresses(2)
+  const open = async (id: string): Promise<Counters> => {
+    const common = { hosts: { a: addressA, b: addressB }, insecure: true, exactlyOnce: true, core: { electionTimeoutMs: 240 } }
+    const host = await Host.open({ ...common, id, dataDir: join(root, id), stateMachine: counter })
+    running.push(host)
+    return host
+  }
+  const [a, b] = await Promise.all([open('a'), open('b')])
+  await a.create('one')
+  await add(a, 'one', 2)
+  await b.close()
+  const group = await a.group('one')
+  await vi.waitFor(() => expect(group.leaderId).toBeNull(), { timeout: 20_000 })
+  await expect(group.read(null, { timeoutMs: 20 })).rejects.toMatchObject({ code: 'DEADLINE' })
+  await expect(group.readIndex({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'DEADLINE' })
+  const [total, again] = await Promise.all([group.read(null), open('b')])
+  expect(total).toBe(2)
+
+  await again.close()
+  await vi.waitFor(() => expect(group.leaderId).toBeNull(), { timeout: 20_000 })
+  await Promise.all([expect(group.read(null)).rejects.toMatchObject({ code: 'STOPPED' }), a.close()])
+})
+
 it('names the option that is wrong', async () => {
   const options = { id: 'a', hosts: { a: '127.0.0.1:1' }, dataDir: root, insecure: true, stateMachine: counter }
   await expect(Host.open({ ...options, id: 'z' })).rejects.toThrow('hosts does not list')

@@ -1,7 +1,7 @@
 /** Opens a host's member of one group: what `Replica.open` does, without a port or a lock of its own. */
 import { guardMethods, holdLargeFile, type NodePorts } from '@balsa/host/internal'
-import { BalsaError } from '@balsa/raft'
-import { type GroupMemberPorts, Lifecycle, type Logger, MemberNames, type ReplicaSettings } from '@balsa/raft/internal'
+import { BalsaError, type CallOptions, type Clock, type ReadOptions, type Replica } from '@balsa/raft'
+import { type GroupMemberPorts, Lifecycle, type Logger, MemberNames, type ReplicaSettings, retryCall } from '@balsa/raft/internal'
 import { errorsAsWarnings } from '../embedded/opening.js'
 import { MEMBERSHIP_DEADLINE_MS } from '../node-replica.js'
 import { applicationCalls } from '../replica/application-calls.js'
@@ -28,6 +28,19 @@ const MEMBERSHIP_CALLS: Partial<NodeReplica> = {
   changeMembership: refuseChange,
 }
 
+type Reads = Pick<Replica, 'read' | 'readWithAge' | 'readIndex'>
+
+/** A host opens members and moves leaders by itself, so a read in a healthy group would otherwise fail now and then. */
+function retriedReads({ read, readWithAge, readIndex }: Reads, clock: Clock): Reads {
+  const retried = <Value>(options: ReadOptions, attempt: (options: CallOptions) => Promise<Value>): Promise<Value> =>
+    options?.consistency === 'stale' ? attempt(options) : retryCall(clock, options, attempt)
+  return {
+    read: (query, options = {}) => retried(options, (limited) => read(query, limited)),
+    readWithAge: (query, options = {}) => retried(options, (limited) => readWithAge(query, limited)),
+    readIndex: (options = {}) => retried(options, readIndex),
+  }
+}
+
 function withGroup(logger: Logger, group: string): Logger {
   const at = (level: keyof Logger) => (fields: object, message: string) => logger[level]({ group, ...fields }, message)
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
@@ -52,6 +65,7 @@ export async function openGroup<Result, Query, Answer>(
     throw error
   }
   const { member: opened } = planned.onStarted(lifecycle, { path: member.directory, close: () => Promise.resolve() })
+  Object.assign(opened.replica, retriedReads(opened.replica, ports.clock))
   const replica = Object.assign(opened.replica, applicationCalls(opened), MEMBERSHIP_CALLS)
   return guardMethods(replica, { query: { staysInContext: true } }) as NodeReplica<Result, Query, Answer>
 }
