@@ -88,7 +88,7 @@ export class Engine extends ReadThrough implements Backend {
   #switching: Promise<unknown> = Promise.resolve()
   #limit = Number.POSITIVE_INFINITY
   #isWriting = false
-  #hasTransferFoundDamage = false
+  #scrubAfterTransfer: Promise<void> | null = null
   #failure: BalsaError | null = null
   #reportFailure: (error: BalsaError) => void = () => undefined
   #closing: Promise<void> | null = null
@@ -301,22 +301,20 @@ export class Engine extends ReadThrough implements Backend {
   }
 
   /**
-   * A transfer verifies the files as it reads them, and even corrupt garbage fails it. Only then does the next one start with a scrub,
-   * which repairs such files or fails the engine. A scrub before every transfer would read the whole state twice.
+   * A transfer verifies the files as it reads them, and even corrupt garbage fails it. That starts a scrub, which repairs such files or
+   * fails the engine, and the next transfer waits for it. A scrub before every transfer would read the whole state twice.
    */
   async #share(): Promise<SharedState> {
-    const isScrubbed = this.#hasTransferFoundDamage
-    if (isScrubbed) {
-      // If a full disk prevents the repair, the transfer reports the damage.
-      await this.verify().catch((error: unknown) => {
-        if (!hasCode(error, 'UNAVAILABLE')) throw error
-      })
-      this.#hasTransferFoundDamage = false
-    }
+    const isScrubbed = this.#scrubAfterTransfer !== null
+    await this.#scrubAfterTransfer?.finally(() => (this.#scrubAfterTransfer = null))
     await this.flush()
     return new OutgoingFiles(this.#usable().state, (error) => {
       if (!isScrubbed) {
-        this.#hasTransferFoundDamage = true
+        // If a full disk prevents the repair, the next transfer reports the damage.
+        this.#scrubAfterTransfer ??= this.verify().catch((failure: unknown) => {
+          if (!hasCode(failure, 'UNAVAILABLE')) throw failure
+        })
+        this.#scrubAfterTransfer.catch(() => undefined)
         throw new BalsaError('UNAVAILABLE', `cannot send the state before a scrub: ${error.message}`, { cause: error })
       }
       if (error.code === 'CORRUPT') this.#fail(error)

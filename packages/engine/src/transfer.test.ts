@@ -17,7 +17,7 @@ async function filled() {
   return { fileSystem, engine, segments, corruptGarbage, follower: await open(new MemoryFileSystem()) }
 }
 
-test('a transfer that finds corrupt garbage fails, and the next one repairs it first', async () => {
+test('a transfer that finds corrupt garbage fails, and the next one finds it repaired', async () => {
   const { engine, follower, corruptGarbage } = await filled()
   await corruptGarbage()
   await expect(send(engine, follower)).rejects.toMatchObject({ code: 'UNAVAILABLE', cause: { code: 'CORRUPT' } })
@@ -26,11 +26,10 @@ test('a transfer that finds corrupt garbage fails, and the next one repairs it f
   expect(dump(follower)).toBe(dump(engine))
 })
 
-test('a transfer that finds unreadable data fails, and the next one fails the engine', async () => {
+test('a transfer that finds unreadable data fails, and so does the engine', async () => {
   const { fileSystem, engine, follower, segments } = await filled()
   for (const path of segments) fileSystem.cut(path, 10)
   await expect(send(engine, follower)).rejects.toMatchObject({ code: 'UNAVAILABLE' })
-  await expect(send(engine, follower)).rejects.toMatchObject({ code: 'CORRUPT' })
   expect(await engine.failed).toMatchObject({ code: 'CORRUPT' })
 })
 

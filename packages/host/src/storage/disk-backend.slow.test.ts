@@ -46,7 +46,13 @@ describe.each([
     page: (backend) => backend.page('current', { from: '', to: null }, 10),
     snapshot: (backend) => backend.snapshot().get('current', key),
     batch: (backend) => backend.write(2, (batch) => batch.get('current', key)),
-    'state transfer': (backend) => backend.transfer.share(),
+    'state transfer': async (backend) => {
+      const shared = await backend.transfer.share()
+      await expect(shared.read(0, shared.sizeBytes)).rejects.toMatchObject({ code: 'UNAVAILABLE', cause: CORRUPT })
+      shared.close()
+      // The retry waits for the scrub that tells garbage from live data.
+      return backend.transfer.share()
+    },
   }
 
   it.each(Object.entries(reads))('a %s that reads corrupt data fails with CORRUPT, and so does the backend', async (_, read) => {
