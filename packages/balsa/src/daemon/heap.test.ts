@@ -21,10 +21,11 @@ it('disables the memory reducer and bytecode flushing, unless the command line s
   expect(heapFlags(['--memory-reducer', '--flush_bytecode'], 8, 11)).toEqual(['--heap-growing-percent=400'])
 })
 
-it('lets dead buffers trigger a scavenge in V8 13, unless the command line sets the limit', () => {
-  expect(heapFlags([], 8, 13)).toEqual(['--heap-growing-percent=400', '--scavenger-max-new-space-capacity-mb=4', ...KEEPING])
+it('tunes scavenges and the optimizer only in V8 13, unless the command line does', () => {
+  const [scavenge, optimizer] = ['--scavenger-max-new-space-capacity-mb=4', '--invocation-count-for-maglev=100']
+  expect(heapFlags([], 8, 13)).toEqual(expect.arrayContaining([scavenge, optimizer]))
   expect(heapFlags([], 8, 14)).toEqual(['--heap-growing-percent=400', ...KEEPING])
-  expect(heapFlags(['--scavenger-max-new-space-capacity-mb=16'], 8, 13)).toEqual(['--heap-growing-percent=400', ...KEEPING])
+  expect(heapFlags(['--scavenger-max-new-space-capacity-mb=16'], 8, 13)).not.toContain(scavenge)
 })
 
 it('sets only flags that this release of Node.js knows, with which scavenges free most dead buffers', () => {

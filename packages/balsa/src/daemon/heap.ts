@@ -30,12 +30,16 @@ const DISABLED_FLAGS = ['--memory-reducer', '--flush-bytecode']
  */
 const FREED_CHUNK_BYTES: number = 31 * 1024 * 1024
 
-/**
- * V8 scavenges for the sake of dead buffers only once they exceed four times this flag's value in MiB. In V8 13 (Node.js 24) the default
- * is so high that a full collection, which 64 MiB of buffers trigger, always comes first. The young generation keeps its size, because the
- * heap is already configured. Earlier releases do not need the flag, and Node.js 26 lacks it.
- */
-const BUFFER_SCAVENGE = { flag: '--scavenger-max-new-space-capacity-mb', value: 4, v8Major: 13 }
+/** Flags for V8 13 (Node.js 24). Other releases lack some of them, and would print an error. */
+const V8_13_FLAGS = {
+  // V8 scavenges for the sake of dead buffers only once they exceed four times this many MiB. The default is so high that a full
+  // collection, which 64 MiB of buffers trigger, comes first. The young generation keeps its size, because the heap is already configured.
+  '--scavenger-max-new-space-capacity-mb': 4,
+  // Optimize sooner. Most functions run once for a request, so at moderate rates they would stay slow for a long time.
+  '--invocation-count-for-maglev': 100,
+  '--minimum-invocations-after-ic-update': 100,
+  '--invocation-count-for-turbofan': 1500,
+}
 
 /** The V8 flags to set, leaving out those that the command line already sets. */
 export function heapFlags(execArgv: readonly string[], cores: number, v8Major: number): readonly string[] {
@@ -44,7 +48,7 @@ export function heapFlags(execArgv: readonly string[], cores: number, v8Major: n
   const flags: string[] = []
   if (isFree(GROWING)) flags.push(`${GROWING}=${GROWTH_PERCENT}`)
   if (cores <= FEW_CORES && isFree(PARALLEL)) flags.push('--no-parallel-scavenge')
-  if (v8Major === BUFFER_SCAVENGE.v8Major && isFree(BUFFER_SCAVENGE.flag)) flags.push(`${BUFFER_SCAVENGE.flag}=${BUFFER_SCAVENGE.value}`)
+  if (v8Major === 13) for (const [flag, value] of Object.entries(V8_13_FLAGS)) if (isFree(flag)) flags.push(`${flag}=${value}`)
   return [...flags, ...DISABLED_FLAGS.filter(isFree).map((flag) => flag.replace('--', '--no-'))]
 }
 
