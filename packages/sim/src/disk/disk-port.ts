@@ -153,6 +153,17 @@ export class DiskPort implements FileSystem {
     return this.call('remove', path, () => this.disk.remove(path))
   }
 
+  /** Deletes a directory file by file, so that a crash can leave any part of it. */
+  async removeDirectory(root: string): Promise<void> {
+    const { disk } = this
+    const parent = root.slice(0, root.lastIndexOf('/'))
+    await this.makeDirectory(parent)
+    for (const path of disk.directoriesIn(`${root}/`).flatMap((each) => disk.list(each).map((name) => `${each}/${name}`)))
+      await this.remove(path)
+    await this.syncDirectory(parent)
+    disk.dropDirectory(root)
+  }
+
   syncDirectory(path: string): Promise<void> {
     const delayMs = this.#hasNamedSnapshot ? this.hooks.conditions.slowDirectoryMs : 0
     this.#hasNamedSnapshot = false

@@ -113,6 +113,15 @@ export class SimDisk extends MemoryVolume<SimFile> {
     }
   }
 
+  directoriesIn(prefix: string): string[] {
+    return [...this.directories.keys()].filter((path) => path.startsWith(prefix))
+  }
+
+  /** Durably deletes a directory with all that it holds. */
+  dropDirectory(root: string): void {
+    for (const path of [root, ...this.directoriesIn(`${root}/`)]) this.directories.delete(path)
+  }
+
   /** Deletes a file without the member's knowledge. */
   loseFile(name: string, directory: string = this.home): void {
     const home = this.directory(directory)

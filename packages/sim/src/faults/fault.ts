@@ -36,3 +36,33 @@ export const running = (arena: Arena): SimMember[] => arena.world.members.filter
 export function leaderOf(arena: Arena): SimMember | undefined {
   return running(arena).find(({ life }) => life?.core?.role === 'leader')
 }
+
+/** Cuts each directed link in `pairs` for `forMs`. */
+export function cut(arena: Arena, reason: string, pairs: readonly (readonly [number, number])[], forMs: number): void {
+  const { world } = arena
+  const id = `${reason} ${world.trace.count}`
+  world.coverage.hit(`fault ${reason}`)
+  world.trace.add(
+    world.nowMs,
+    0,
+    `fault ${reason}`,
+    0,
+    pairs.length,
+    Math.round(forMs),
+    pairs.map(([from, to]) => `${from}>${to}`).join(' '),
+  )
+  for (const [from, to] of pairs) world.network.link(from, to).cuts.add(id)
+  arena.later(forMs, () => {
+    for (const [from, to] of pairs) world.network.link(from, to).cuts.delete(id)
+    world.trace.add(world.nowMs, 0, `end ${reason}`)
+  })
+}
+
+export function acrossGroups(left: readonly number[], right: readonly number[]): [number, number][] {
+  return left.flatMap((a) =>
+    right.flatMap((b): [number, number][] => [
+      [a, b],
+      [b, a],
+    ]),
+  )
+}

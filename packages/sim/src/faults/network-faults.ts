@@ -1,37 +1,7 @@
 import { MESSAGE_TYPES } from '@balsa/raft/internal'
-import { type Arena, duration, type Fault, leaderOf } from './fault.js'
-
-/** Cuts each directed link in `pairs` for `forMs`. */
-function cut(arena: Arena, reason: string, pairs: readonly (readonly [number, number])[], forMs: number): void {
-  const { world } = arena
-  const id = `${reason} ${world.trace.count}`
-  world.coverage.hit(`fault ${reason}`)
-  world.trace.add(
-    world.nowMs,
-    0,
-    `fault ${reason}`,
-    0,
-    pairs.length,
-    Math.round(forMs),
-    pairs.map(([from, to]) => `${from}>${to}`).join(' '),
-  )
-  for (const [from, to] of pairs) world.network.link(from, to).cuts.add(id)
-  arena.later(forMs, () => {
-    for (const [from, to] of pairs) world.network.link(from, to).cuts.delete(id)
-    world.trace.add(world.nowMs, 0, `end ${reason}`)
-  })
-}
+import { acrossGroups, type Arena, cut, duration, type Fault, leaderOf } from './fault.js'
 
 const idsOf = (arena: Arena): number[] => arena.world.members.map(({ id }) => id)
-
-function acrossGroups(left: readonly number[], right: readonly number[]): [number, number][] {
-  return left.flatMap((a) =>
-    right.flatMap((b): [number, number][] => [
-      [a, b],
-      [b, a],
-    ]),
-  )
-}
 
 /** Partitions one member, a minority or half of the cluster from the rest. The leader is often in the smaller group. */
 export const partition: Fault = (arena) => {

@@ -1,13 +1,14 @@
 import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS, invariant } from '@balsa/raft/internal'
 import { SITUATIONS } from '../faults/lasting-faults.js'
 import { CALM_STREAMS } from '../network/sim-streams.js'
-import type { FaultRates, Plan, Profile } from './plan.js'
+import type { FaultName, FaultRates, Plan, Profile } from './plan.js'
 
 const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'space', 'rewind', 'replicated', 'model', 'cache', 'sites']
 
 /** Adjusts profiles with a final drill or an exclusive workload, which need a fixed membership, one version and intact disks. */
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
   const { profile, seed } = drawn
+  if (profile === 'groups') return withGroups(drawn, noFaults)
   if (profile === 'jobs') return withJobs(drawn)
   if (profile === 'updates') return withUpdates(withJobs(drawn))
   if (!FOCUSED.includes(profile) || drawn.service === undefined) return drawn
@@ -59,6 +60,35 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     durableState: true,
     snapshots: { maxLogBytes: 2000, trailingEntries: 5 },
     storage: { ...plan.storage, segmentBytes: 4096 },
+  }
+}
+
+/** Whether the swarm gives this seed to `groups`. Seeds up to 1000 keep their plans, because the mutants name them. */
+export const isGroupsSeed = (seed: number): boolean => seed > 1000 && seed % 20 === 7
+
+const HOST_FAULTS: readonly FaultName[] = [
+  ...(['partition', 'oneWay', 'bridge', 'ring', 'clog', 'swizzle', 'flap', 'slowLink', 'filter'] as const),
+  ...(['crash', 'clusterCrash', 'pause', 'slowNode', 'transfer', 'takeSnapshot'] as const),
+  ...(['slowDisk', 'diskFull', 'readErrors', 'writeErrors', 'syncErrors'] as const),
+]
+
+/** Adjusts a plan for hosts. It keeps the drawn faults that need no knowledge of a member's files or log, and always crashes hosts. */
+function withGroups({ storeThinkMs: _store, service: _service, ...plan }: Plan, noFaults: FaultRates): Plan {
+  const { seed, rates, network, snapshots } = plan
+  const kept = Object.fromEntries(HOST_FAULTS.map((fault) => [fault, rates[fault] / 2]))
+  return {
+    ...plan,
+    size: 3 + (seed % 3),
+    chaosMs: 15_000,
+    core: { heartbeatIntervalMs: 125, electionTimeoutMs: 500 },
+    snapshots: { ...snapshots, maxLogBytes: Math.min(snapshots.maxLogBytes, 4000) },
+    limits: { maxPendingProposals: 10_000, maxPendingReads: 10_000, maxCommandBytes: 1024 * 1024 },
+    slowness: { windowMs: 500, coolDownMs: 3000 },
+    durableState: false,
+    // Hosts call their disks several times as often as single members do.
+    crashPerCall: plan.crashPerCall / 10,
+    network: { ...network, closeHints: seed % 7 > 1 },
+    rates: { ...noFaults, ...kept, crash: Math.max(0.2, rates.crash / 2) },
   }
 }
 

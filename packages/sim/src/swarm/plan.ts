@@ -6,7 +6,7 @@ import type { Situation } from '../faults/lasting-faults.js'
 import { CALM_NETWORK, type NetworkConditions } from '../network/sim-network.js'
 import type { StreamConditions } from '../network/sim-streams.js'
 import { CALM_WORKLOAD } from './calm-workload.js'
-import { recreated, withFocus, withSituation } from './focused-plan.js'
+import { isGroupsSeed, recreated, withFocus, withSituation } from './focused-plan.js'
 import { type ServicePlan, withServiceLoad } from './service-plan.js'
 import { withSpareCapacity } from './spare-capacity.js'
 
@@ -38,6 +38,7 @@ export const PROFILES = [
   'addresses',
   'clocks',
   'transfers',
+  'groups',
   'touched',
   'cache',
   'space',
@@ -251,7 +252,7 @@ const BY_REMAINDER: Readonly<Record<number, Profile>> = {
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
   if (wanted === 'majority') return withSituation(drawWith(seed, 'calm', undefined))
-  const reserved = seed % 40 === 33 ? 'addresses' : seed % 40 === 25 ? 'updates' : BY_REMAINDER[seed % 20]
+  const reserved = isGroupsSeed(seed) ? 'groups' : seed % 40 === 33 ? 'addresses' : seed % 40 === 25 ? 'updates' : BY_REMAINDER[seed % 20]
   // These profiles take no seed that enables authentication, and `updates` none that upgrades, or too few of those would remain.
   const unreserved = reserved === 'replacement' || reserved === 'cache' || reserved === 'updates' ? drawWith(seed, wanted, undefined) : null
   const isKept = unreserved?.service?.access === true || (reserved === 'updates' && unreserved?.service?.upgrade === true)

@@ -99,8 +99,10 @@ export class SimProcess {
     if (this.#lifecycle === null || this.#life.paused) return false
     this.#isStopping = true
     this.#record('graceful stop')
+    const lifecycle = this.#lifecycle
+    const closing = this.#life.service?.beforeStop?.()?.then(() => lifecycle.close()) ?? lifecycle.close()
     // Ignore a rejection here, because `ended` reports it.
-    this.#lifecycle.close().catch(() => undefined)
+    closing.catch(() => undefined)
     return true
   }
 
@@ -172,7 +174,7 @@ export class SimProcess {
       ...usual,
       ...world.options.discovery,
       peers: flags.members.filter((peer) => peer.id !== id),
-      ...(world.options.discovery.replacesLostDisk === true && this.#replacing(usual)),
+      ...(this.#member.replacesLostDisk && this.#replacing(usual)),
       answerProbes: announce({ type: 'undecided', clusterId: flags.clusterId }),
       announceData: announce(OPENING),
     }
@@ -218,7 +220,7 @@ export class SimProcess {
 
   #network(ports: Pick<MemberPorts, 'directory' | 'fileSystem' | 'logger'>): MemberNetwork {
     const member = this.#member
-    return {
+    const network: MemberNetwork = {
       advertise: { peer: member.flags.address },
       aloneAfterMs: () => 0,
       probe: this.#probeAddress,
@@ -231,6 +233,7 @@ export class SimProcess {
         return Object.assign(transport, { start: (handlers: TransportHandlers) => parts.beforeListen().then(() => start(handlers)) })
       },
     }
+    return { ...network, createTransport: (parts) => (this.#life.service?.shareNetwork?.(network) ?? network).createTransport(parts) }
   }
 
   #record(what: string): void {

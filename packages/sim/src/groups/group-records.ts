@@ -1,0 +1,132 @@
+/** What each group has applied and acknowledged, by the group's id, and the state machine that reports to these records. */
+import { type AppliedCommand, formatId, type StateMachine } from '@balsa/raft'
+import { Violation } from '../world/violation.js'
+import type { World } from '../world/world.js'
+
+export const encodeNumbers = (numbers: readonly number[]): Uint8Array =>
+  new TextEncoder().encode(numbers.map((each) => `${each} `).join(''))
+const decodeNumbers = (text: string): number[] => text.split(' ').slice(0, -1).map(Number)
+
+export async function* chunksOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield bytes
+}
+
+/** One group from its creation or restore to its deletion. Every command is a number that no other command has. */
+export class GroupRecord {
+  readonly name: string
+  readonly isRestored: boolean
+  /** The longest state that a member has had. */
+  readonly applied: number[] = []
+  /** The length of the longest state that a client has seen. */
+  seen = 0
+  /** Whether a call that deleted or replaced the group has resolved. */
+  isDeleted = false
+  readonly proposed = new Set<number>()
+  readonly #records: GroupRecords
+  readonly #id: number
+
+  constructor(records: GroupRecords, id: number, name: string, isRestored: boolean) {
+    this.#records = records
+    this.#id = id
+    this.name = name
+    this.isRestored = isRestored
+  }
+
+  fail(check: string, message: string): void {
+    this.#records.world.fail(new Violation(check, `group ${this.name} (${formatId(this.#id)}) ${message}`))
+  }
+
+  onApplied(position: number, command: number): void {
+    const known = this.applied[position]
+    if (known !== undefined) {
+      if (known !== command) this.fail('group-agrees', `has the commands ${known} and ${command} at position ${position}`)
+      return
+    }
+    if (this.isRestored && position === 0) this.fail('group-keeps-writes', 'applies a command without the state of its backup')
+    if (this.applied.includes(command)) this.fail('group-keeps-writes', `applies the command ${command} twice`)
+    else if (!this.proposed.has(command)) this.fail('deleted-group-stays-gone', `applies the command ${command} of another group`)
+    this.applied.push(command)
+  }
+
+  onRestored(state: readonly number[]): void {
+    if (this.isRestored && this.applied.length === 0) this.applied.push(...(this.#records.backups.get(state.at(-1) ?? 0) ?? []))
+    if (state.some((command, at) => command !== this.applied[at])) this.fail('group-agrees', `restores a state that it never had`)
+  }
+
+  /** Call it when a client's call begins. Returns the check for the length of the state that the call has seen. */
+  begin(): (length: number) => void {
+    const { seen, isDeleted } = this
+    return (length) => {
+      if (isDeleted) this.fail('deleted-group-stays-gone', 'has served a call that began after its deletion had resolved')
+      if (length < seen) this.fail('group-keeps-writes', `shows ${length} commands after it has shown ${seen}`)
+      this.seen = Math.max(this.seen, length)
+    }
+  }
+}
+
+export class GroupRecords {
+  readonly world: World
+  readonly byId = new Map<number, GroupRecord>()
+  /** The states that were given to `restore`, by their last number. */
+  readonly backups = new Map<number, readonly number[]>()
+  #numbers = 0
+
+  constructor(world: World) {
+    this.world = world
+  }
+
+  nextNumber(): number {
+    return ++this.#numbers
+  }
+
+  of({ id, name, founders }: { readonly id: number; readonly name: string; readonly founders: readonly unknown[] }): GroupRecord {
+    const record = this.byId.get(id) ?? new GroupRecord(this, id, name, founders.length === 0)
+    this.byId.set(id, record)
+    return record
+  }
+
+  /** Returns a backup of the name's latest state. A number of its own at the end identifies it. */
+  backUp(name: string): Uint8Array {
+    const number = this.nextNumber()
+    const state = [...([...this.byId.values()].findLast((record) => record.name === name)?.applied ?? []), number]
+    this.backups.set(number, state)
+    return encodeNumbers(state)
+  }
+}
+
+/** Appends each command to a list. Results and queries give the list's length. */
+export class ListMachine implements StateMachine<number, unknown, number> {
+  readonly #record: GroupRecord
+  readonly #failsAt: number
+  #state: number[] = []
+
+  /** `apply` throws once the list has `failsAt` commands. */
+  constructor(record: GroupRecord, failsAt: number) {
+    this.#record = record
+    this.#failsAt = failsAt
+  }
+
+  apply(batch: readonly AppliedCommand[]): number[] {
+    return batch.map(({ command }) => {
+      if (this.#state.length >= this.#failsAt) throw new Error('a bug in the state machine')
+      const [number = 0] = decodeNumbers(new TextDecoder().decode(command))
+      this.#record.onApplied(this.#state.length, number)
+      return this.#state.push(number)
+    })
+  }
+
+  query(): number {
+    return this.#state.length
+  }
+
+  snapshot(): AsyncIterable<Uint8Array> {
+    return chunksOf(encodeNumbers(this.#state))
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    let text = ''
+    for await (const chunk of chunks) text += new TextDecoder().decode(chunk)
+    this.#state = decodeNumbers(text)
+    this.#record.onRestored(this.#state)
+  }
+}
