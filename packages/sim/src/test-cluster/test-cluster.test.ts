@@ -27,6 +27,39 @@ class Counter implements StateMachine<number, 'value', number> {
 
 const add = (amount: number): Uint8Array => Uint8Array.of(amount)
 
+describe('groups on one clock', () => {
+  const machine = (): Counter => new Counter()
+
+  it('advances all groups with a call on one, and keeps their states and faults apart', async () => {
+    const east = await testCluster({ seed: 1, machine })
+    const west = await testCluster({ seed: 2, machine, sharesClockWith: east })
+    expect(await Promise.all([east.propose(add(2)), west.propose(add(3))])).toEqual([2, 3])
+    const old = await west.leader()
+    west.crash(old)
+    await east.advance(5000)
+    const roles = west.members.filter((member) => member !== old).map((member) => west.status(member).role)
+    expect(roles.sort()).toEqual(['follower', 'leader'])
+    expect({ eastValue: east.query(old, 'value'), westMs: west.nowMs }).toEqual({ eastValue: 2, westMs: east.nowMs })
+    await east.close()
+    expect(await west.propose(add(1))).toBe(4)
+  })
+
+  it('reports a divergence in another group, with the seed of that group', async () => {
+    const east = await testCluster({ seed: 1, machine })
+    const diverging = (member: number) => Object.assign(new Counter(), { apply: (batch: readonly unknown[]) => batch.map(() => member) })
+    const west = await testCluster({ seed: 2, machine: diverging, sharesClockWith: east })
+    const proposed = west.propose(add(1)).catch(() => undefined)
+    await expect(east.advance(5000)).rejects.toThrow('test cluster, seed 2')
+    await proposed
+  })
+
+  it('refuses a cluster that was not awaited', async () => {
+    const pending = testCluster({ machine })
+    await expect(testCluster({ machine, sharesClockWith: pending as never })).rejects.toMatchObject({ code: 'INVALID' })
+    await pending
+  })
+})
+
 describe('testCluster', () => {
   it('lets a caller reuse its buffer at once, as a replica does', async () => {
     const cluster = await testCluster({ size: 3, seed: 7, machine: () => new Counter() })

@@ -41,6 +41,8 @@ export interface TestClusterOptions<Result, Query, Answer> {
   readonly limits?: Partial<ReplicaLimits>
   /** Delays, loss and duplication between members; may be changed later through `network`. */
   readonly network?: Partial<NetworkConditions>
+  /** Another test cluster, whose virtual time this one shares, as the groups of an application do. A call on either advances both. */
+  readonly sharesClockWith?: { readonly nowMs: number }
 }
 
 type SimReplica = NonNullable<NonNullable<SimMember['life']>['replica']>
@@ -56,12 +58,14 @@ const OPTIONS: OptionKinds<TestClusterOptions<unknown, unknown, unknown>> = {
   snapshots: 'object',
   limits: 'object',
   network: 'object',
+  sharesClockWith: 'any',
 }
 
 /** The default time limit for waiting, in virtual ms. */
 const DEFAULT_LIMIT_MS = 60_000
 /** Extra time for a running member to report a call's timeout itself, because its error is more precise. */
 const LATE_ANSWER_MS = 100
+const TRACE_LINES = 40
 const JOIN_POLL_MS = 100
 const SURVEY_EVERY_MS = 1000
 const RUN_PROMISES_EVERY_MS = 10
@@ -97,7 +101,12 @@ export class TestCluster<Result, Query, Answer> {
     options: TestClusterOptions<Result, Query, Answer>,
   ): Promise<TestCluster<Result, Query, Answer>> {
     checkOptions('testCluster', options, OPTIONS)
-    const cluster = new TestCluster<Result, Query, Answer>(createTestWorld(options as TestClusterOptions<unknown, unknown, unknown>))
+    const { sharesClockWith: other } = options
+    if (other !== undefined && !(other instanceof TestCluster))
+      throw new BalsaError('INVALID', 'testCluster: sharesClockWith must be the result of an awaited testCluster call')
+    const beside = other === undefined ? undefined : other.#simulation
+    const simulation = createTestWorld(options as TestClusterOptions<unknown, unknown, unknown>, beside)
+    const cluster = new TestCluster<Result, Query, Answer>(simulation)
     for (const member of cluster.#world.members) member.start()
     cluster.#survey()
     cluster.#runPromises()
@@ -131,7 +140,7 @@ export class TestCluster<Result, Query, Answer> {
     return this.#world.members.map(({ id }) => id).filter((id) => !this.#wiped.has(id))
   }
 
-  /** Virtual ms since the start. */
+  /** Virtual ms since the start of the first cluster on this clock. */
   get nowMs(): number {
     return this.#world.nowMs
   }
@@ -142,7 +151,7 @@ export class TestCluster<Result, Query, Answer> {
   }
 
   /** The most recent events, as text. */
-  trace(lines = 40): readonly string[] {
+  trace(lines: number = TRACE_LINES): readonly string[] {
     return this.#world.trace.tail(lines)
   }
 
@@ -356,7 +365,8 @@ export class TestCluster<Result, Query, Answer> {
   }
 
   #advice(): string {
-    return [...this.trace(), `test cluster, seed ${this.seed}: the same seed gives the same run`].join('\n')
+    const { trace, options } = this.#world.failed ?? this.#world
+    return [...trace.tail(TRACE_LINES), `test cluster, seed ${options.seed}: the same seed gives the same run`].join('\n')
   }
 }
 

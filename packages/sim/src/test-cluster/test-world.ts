@@ -21,8 +21,8 @@ export interface TestWorld {
   describeMembers(): string
 }
 
-/** Creates the world, with members that have not started. Throws INVALID for bad options. */
-export function createTestWorld(options: TestClusterOptions<unknown, unknown, unknown>): TestWorld {
+/** Creates the world, with members that have not started, on the clock of `beside` if that is given. Throws INVALID for bad options. */
+export function createTestWorld(options: TestClusterOptions<unknown, unknown, unknown>, beside?: TestWorld): TestWorld {
   const { size = 3, seed = 1 } = options
   const machines = new TestMachines(options)
   if (!(Number.isInteger(size) && size >= 1 && size <= 7)) throw new BalsaError('INVALID', `a test cluster has 1 to 7 members, not ${size}`)
@@ -40,13 +40,14 @@ export function createTestWorld(options: TestClusterOptions<unknown, unknown, un
     crashStyle: { lost: 0.4, prefix: 0.2, subset: 0.2, torn: 0.2 },
     killShare: 0.3,
     clock: (_member, random) => ({ offsetMs: random.int(1_000_000), rate: 1, turnMs: 0 }),
+    sharesTimeWith: beside?.world,
     ...machines.worldOptions,
     observers: [...invariantsOf(bounds).all, ...machines.observers],
   })
   return {
     seed,
     world,
-    time: new SharedTime(world),
+    time: beside?.time ?? new SharedTime(world),
     machines,
     memberOf,
     hasConverged: () => converged(world, true),
