@@ -120,6 +120,42 @@ describe('faults', () => {
     expect([await hosts.read('c', 'g'), await hosts.read('a', 'g'), await directoriesOn(c)]).toEqual([[2], [2], 1])
   })
 
+  it.each(['delete', 'restore'])('does not resolve %s while a majority of the former group may still serve', async (call) => {
+    const { hosts, a, b, c } = await withGroup('abcde')
+    for (const host of [a, b]) host.crash(false)
+    const timeoutMs = 10_000
+    const { groups } = c
+    const untilMs = hosts.clock.now() + timeoutMs
+    const ending = call === 'delete' ? groups.delete('g', { untilMs }) : groups.restore('g', backup(), { timeoutMs, hosts: ['c', 'd', 'e'] })
+    const message: unknown = expect.stringContaining('may still accept writes on a, b')
+    await expect(hosts.run(ending)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message })
+    if (call === 'restore') expect(await hosts.read('d', 'g')).toEqual([7, 8])
+    else expect(await listOn(c)).toEqual([])
+  })
+
+  it('makes no directory for a member that only a stale list shows', async () => {
+    const { hosts, a, c } = await withGroup()
+    c.fileSystem.failNext({ operation: 'create', code: 'ENOSPC', pathContains: 'groups', times: 1000 })
+    await hosts.run(a.groups.create('h', hosts.limit))
+    await hosts.until(async () => (await listOn(c))[1]?.state === 'failed')
+    hosts.network.addFilter(({ to }) => to !== c.id)
+    c.fileSystem.clearFaults()
+    await hosts.clock.advanceAsync(5000)
+    expect(await directoriesOn(c)).toBe(1)
+  })
+
+  it('does not start a member again on what an interrupted deletion has left', async () => {
+    const { hosts, a, c } = await withGroup()
+    let isDeleting = false
+    c.removeFiles = () => new Promise(() => (isDeleting = true))
+    a.groups.delete('g', hosts.limit).catch(ignore)
+    await hosts.until(() => isDeleting)
+    c.crash()
+    const names = (await c.files()).map((path) => path.split('/').at(-1))
+    expect(names).toContain('kind')
+    expect(names).not.toContain('identity')
+  })
+
   it("opens and serves groups without the list's quorum", async () => {
     const { hosts, a, b } = await withGroup('abcde')
     await hosts.read('b', 'g')

@@ -271,15 +271,29 @@ export class GroupHost<Opened extends OpenedMember> {
     }
   }
 
-  /** Waits until the hosts that can be reached have closed and deleted these members, so that they acknowledge no further write. */
-  async #untilGone({ retired = [] }: ListResult, limit: Limit, late: BalsaError): Promise<void> {
+  /**
+   * Waits until the hosts that can be reached have closed and deleted these members, and until those of a deleted group that are left are
+   * no majority. A group needs no quorum of the list, so such a majority would acknowledge writes until its hosts learn of the deletion.
+   */
+  async #untilGone({ retired = [], votes = [] }: ListResult, limit: Limit, late: BalsaError): Promise<void> {
     const { list, link } = this.#ports
     const isReachable = (host: string): boolean => {
       const id = link.hostNamed(host)
       return id !== undefined && link.versionOf(id) !== null
     }
-    const isGone = (): true | undefined => retired.every(({ id, host }) => !list.retired.has(id) || !isReachable(host)) || undefined
-    await this.#until(isGone, limit, () => late)
+    const mayRun = ({ id, host, incarnation }: HostedMember): boolean =>
+      incarnation !== 0 && list.retired.has(id) && link.hostNamed(host) !== undefined
+    const hasMajority = (): boolean => 2 * votes.filter((members) => members.some(mayRun)).length > votes.length
+    const isGone = (): true | undefined =>
+      (!hasMajority() && retired.every(({ id, host }) => !list.retired.has(id) || !isReachable(host))) || undefined
+    const explained = (): BalsaError => {
+      if (!hasMajority()) return late
+      const hosts = [...new Set(votes.flat().flatMap((member) => (mayRun(member) ? member.host : [])))].join(', ')
+      return new BalsaError(late.code, `${late.message}: the former group may still accept writes on ${hosts}`, {
+        hint: 'Those hosts delete it when they reach the others. If they are gone for good, nothing is left to do but to call removeHost.',
+      })
+    }
+    await this.#until(isGone, limit, explained)
   }
 
   #wake(): void {

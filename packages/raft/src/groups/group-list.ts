@@ -49,6 +49,8 @@ export interface ListResult {
   readonly refusal?: { readonly code: ErrorCode; readonly message: string }
   /** The members that the command has retired. */
   readonly retired?: readonly HostedMember[]
+  /** The votes of the group that the command has deleted. */
+  readonly votes?: readonly Succession[]
 }
 
 interface Snapshot {
@@ -172,9 +174,9 @@ export class GroupList implements StateMachine<ListResult, void, void> {
   }
 
   #delete(name: string): ListResult {
-    const members = this.#groups.get(name)?.votes.flat() ?? []
+    const votes = this.#groups.get(name)?.votes ?? []
     this.#groups.delete(name)
-    return this.#retire(members)
+    return { ...this.#retire(votes.flat()), votes }
   }
 
   #retire(members: readonly HostedMember[]): ListResult {

@@ -7,7 +7,7 @@
 import { formatId, foundingConfiguration, type Member, type MemberId } from '../base/types.js'
 import { DurableStorage } from '../log/durable-storage.js'
 import { type FoundingState, foundFromState } from '../log/found-from-state.js'
-import { findIdentity } from '../log/identity-file.js'
+import { findIdentity, IDENTITY_NAME } from '../log/identity-file.js'
 import { GROUPS_NAME } from '../member/directory-kind.js'
 import { drawId } from '../member/draw-id.js'
 import type { HostedMember, ListedGroup } from './group-list.js'
@@ -53,6 +53,17 @@ export async function createFiles(ports: Ports, group: ListedGroup, memberId: Me
   })
   await storage.close()
   return storage.incarnation
+}
+
+/** Deletes the identity file first. After a crash, a stale list may still show the member, which must not start on a part of its files. */
+export async function removeFiles(ports: Ports & Pick<HostPorts<OpenedMember>, 'removeDirectory'>, id: MemberId): Promise<void> {
+  const { fileSystem } = ports
+  const { root, raft } = pathsOf(ports, id)
+  if (await fileSystem.exists(`${raft}/${IDENTITY_NAME}`)) {
+    await fileSystem.remove(`${raft}/${IDENTITY_NAME}`)
+    await fileSystem.syncDirectory(raft)
+  }
+  await ports.removeDirectory(root)
 }
 
 /** Writes a state into the directory of the first of `members`, with the incarnation that this member has. */

@@ -26,7 +26,7 @@ import {
   type Succession,
 } from './group-list.js'
 import { LocalMember, type SharedParts } from './local-member.js'
-import { createFiles, pathsOf } from './member-files.js'
+import { createFiles, removeFiles } from './member-files.js'
 import { nextStep } from './moves.js'
 import type { HostPorts, OpenedMember } from './ports.js'
 import { FileChecks, SharedTicks } from './shared-timers.js'
@@ -128,7 +128,8 @@ export class Reconciler<Opened extends OpenedMember> {
     const local = this.members.get(id)
     if (local === undefined) {
       if (member.incarnation === 0) this.#step('create', id, () => this.#create(group, member))
-      else if (this.#opening < MAX_OPENING) this.#open(group, member)
+      // The list may get ahead of a creation that still has the files open.
+      else if (this.#opening < MAX_OPENING && !this.#steps.has(`create ${id}`)) this.#open(group, member)
       return
     }
     local.update(group)
@@ -150,6 +151,9 @@ export class Reconciler<Opened extends OpenedMember> {
   }
 
   async #create(group: ListedGroup, member: HostedMember): Promise<void> {
+    // After a restart, the list may still show a member that this host has deleted. Nothing would record a directory made for it.
+    await this.#ports.listReplica().waitFor('caught-up', STEP)
+    if (this.#ports.list.groups.get(group.name)?.votes.flat().includes(member) !== true) return
     const incarnation = await this.withFiles(() => createFiles(this.#ports, group, member.id))
     await this.record({ type: 'claim', member: { ...member, incarnation } })
   }
@@ -157,7 +161,7 @@ export class Reconciler<Opened extends OpenedMember> {
   async #delete(id: MemberId): Promise<void> {
     await this.members.get(id)?.close({ timeoutMs: 0 })
     this.members.delete(id)
-    await this.withFiles(() => this.#ports.removeDirectory(pathsOf(this.#ports, id).root))
+    await this.withFiles(() => removeFiles(this.#ports, id))
     await this.record({ type: 'forget', id })
   }
 
