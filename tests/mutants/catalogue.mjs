@@ -12,6 +12,7 @@ import { deploys } from './catalogue/deploys.mjs'
 import { durability } from './catalogue/durability.mjs'
 import { elections } from './catalogue/elections.mjs'
 import { engine } from './catalogue/engine.mjs'
+import { groups } from './catalogue/groups.mjs'
 import { host } from './catalogue/host.mjs'
 import { jobs } from './catalogue/jobs.mjs'
 import { lifecycle } from './catalogue/lifecycle.mjs'
@@ -80,6 +81,7 @@ export const catalogue = [
   ...sessions,
   ...takeover,
   ...transfers,
+  ...groups,
   ...majority,
 ]
 

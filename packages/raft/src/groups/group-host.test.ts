@@ -126,7 +126,8 @@ describe('faults', () => {
     const timeoutMs = 10_000
     const { groups } = c
     const untilMs = hosts.clock.now() + timeoutMs
-    const ending = call === 'delete' ? groups.delete('g', { untilMs }) : groups.restore('g', backup(), { timeoutMs, hosts: ['c', 'd', 'e'] })
+    const ending =
+      call === 'delete' ? groups.delete('g', { untilMs }) : groups.restore('g', backup(), { timeoutMs, hosts: ['c', 'd', 'e'] })
     const message: unknown = expect.stringContaining('may still accept writes on a, b')
     await expect(hosts.run(ending)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message })
     if (call === 'restore') expect(await hosts.read('d', 'g')).toEqual([7, 8])

@@ -39,7 +39,7 @@ export class GroupRecord {
   onApplied(position: number, command: number): void {
     const known = this.applied[position]
     if (known !== undefined) {
-      if (known !== command) this.fail('group-agrees', `has the commands ${known} and ${command} at position ${position}`)
+      if (known !== command) this.fail('group-keeps-writes', `has the commands ${known} and ${command} at position ${position}`)
       return
     }
     if (this.isRestored && position === 0) this.fail('group-keeps-writes', 'applies a command without the state of its backup')
@@ -50,7 +50,7 @@ export class GroupRecord {
 
   onRestored(state: readonly number[]): void {
     if (this.isRestored && this.applied.length === 0) this.applied.push(...(this.#records.backups.get(state.at(-1) ?? 0) ?? []))
-    if (state.some((command, at) => command !== this.applied[at])) this.fail('group-agrees', `restores a state that it never had`)
+    if (state.some((command, at) => command !== this.applied[at])) this.fail('group-keeps-writes', 'restores a state that it never had')
   }
 
   /** Call it when a client's call begins. Returns the check for the length of the state that the call has seen. */

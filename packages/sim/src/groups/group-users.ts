@@ -16,7 +16,7 @@ export class GroupUsers {
   readonly counts = { ok: 0, fail: 0, unknown: 0 }
   /** The hosts on which operators place members. */
   places: readonly string[]
-  /** By name, the members that have begun a restore that has not resolved. Its state may be on no other disk. */
+  /** The restores that have not resolved. Their states may be on only one disk. */
   readonly unfinishedRestores: { readonly name: string; readonly host: SimHost }[] = []
   /** Called before an operator's call, with the hosts that it concerns. */
   onOperation: (hosts: readonly string[]) => void = () => undefined

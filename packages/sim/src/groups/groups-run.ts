@@ -2,7 +2,7 @@
  * Three to five hosts run a few groups under the drawn faults, while operators create, delete, move and restore them. A run may also add a
  * host, and remove one or lose its disk. Besides Raft's invariants for the list of groups, it checks:
  *
- *  - `group-agrees`, `group-keeps-writes` and `deleted-group-stays-gone`, at each command and response (group-records.ts).
+ *  - `group-keeps-writes` and `deleted-group-stays-gone`, at each command and response (group-records.ts).
  *  - `groups-heal`: after the faults, every operation ends and every group serves on each of its hosts, beside a group that has failed.
  *  - `no-directory-left`: each host then has the directories of its members, and no others.
  *  - `leaders-spread`: each group is then led by its first host, and as many new groups as there are hosts get different leaders.

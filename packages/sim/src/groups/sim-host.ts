@@ -82,6 +82,12 @@ export class SimHost implements Service {
       openMember: (ports) => this.#open(ports),
       removeDirectory: (path) => this.life.port.removeDirectory(path),
     })
+    const { onChange } = this.list
+    this.list.onChange = () => {
+      for (const group of this.list.groups.values()) this.#records.of(group)
+      onChange()
+    }
+    this.list.onChange()
   }
 
   beforeStop(): Promise<void> | undefined {
@@ -119,7 +125,8 @@ export class SimHost implements Service {
     const { world, id } = this.life.member
     const { core, snapshots, slowness = {} } = world.options
     const { clusterId, memberId } = member.identity
-    const record = this.#records.of({ id: clusterId, name, founders: this.#foundersOf(name, clusterId) })
+    const record = this.#records.byId.get(clusterId)
+    invariant(record !== undefined, 'a host opens only groups that its list has shown')
     const label = `${name} ${memberId.toString(16)}`
     // The failing group's members fail at different commands, so that it passes through a lost quorum.
     const failsAt = name === FAILING ? id : Infinity
@@ -135,7 +142,7 @@ export class SimHost implements Service {
       serve: (replica) => {
         onReplica(replica)
         replica.on('role', ({ role, term }) => this.trace('group role', `${label} ${role} t${term}`))
-        replica.on('restored', () => world.coverage.hit('group member got a snapshot'))
+        replica.on('restored', () => world.coverage.hit('group member restored a snapshot'))
         return { replica, changeMembership: () => Promise.resolve() }
       },
     })
@@ -146,12 +153,6 @@ export class SimHost implements Service {
     this.trace('group opened', label)
     void lifecycle.stopped.then((error) => this.#stopped(label, error))
     return { record, closed: lifecycle.stopped, close: (options) => lifecycle.close(options), replica: () => lifecycle.front.replica }
-  }
-
-  /** The list may have dropped the group while its member opened. That member is closed at once. */
-  #foundersOf(name: string, id: number): readonly unknown[] {
-    const listed = this.list.groups.get(name)
-    return listed?.id === id ? listed.founders : []
   }
 
   #stopped(label: string, error: unknown): void {

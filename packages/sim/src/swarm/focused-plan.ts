@@ -64,7 +64,7 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
 }
 
 /** Whether the swarm gives this seed to `groups`. Seeds up to 1000 keep their plans, because the mutants name them. */
-export const isGroupsSeed = (seed: number): boolean => seed > 1000 && seed % 20 === 7
+export const isGroupsSeed = (seed: number): boolean => seed > 1000 && seed % 20 === 15
 
 const HOST_FAULTS: readonly FaultName[] = [
   ...(['partition', 'oneWay', 'bridge', 'ring', 'clog', 'swizzle', 'flap', 'slowLink', 'filter'] as const),

@@ -1,0 +1,36 @@
+// @ts-check
+/** Bugs in hosts of many groups. These mutants' keys start with MG. */
+/** @type {import('../catalogue.mjs').Mutant[]} */
+export const groups = [
+  {
+    key: 'MG1',
+    title: 'the members of a restored group start with its configuration, so those without the state can elect a leader',
+    patches: [['raft/groups/group-list', 'this.#add(command, []);', 'this.#add(command, command.members);']],
+    swarm: ['groups'],
+  },
+  {
+    key: 'MG2',
+    title: 'a deletion resolves while a majority of the group runs on hosts that cannot be reached',
+    patches: [['raft/groups/group-host', '!hasMajority() && retired.every', 'retired.every']],
+    swarm: ['groups'],
+    tests: ['packages/raft/src/groups'],
+  },
+  {
+    key: 'MG3',
+    title: "a host deletes a retired member's identity file, but not its directory",
+    patches: [['raft/groups/member-files', 'await ports.removeDirectory(root);', '']],
+    swarm: ['groups'],
+  },
+  {
+    key: 'MG4',
+    title: 'every group prefers the first host that its creator has named',
+    patches: [['raft/groups/group-list', 'counts.indexOf(Math.min(...counts))', '0']],
+    swarm: ['groups'],
+  },
+  {
+    key: 'MG5',
+    title: 'a move is never recorded as finished',
+    patches: [['raft/groups/moves', "voters.includes(target.id) ? 'settle' : 'wait'", "'wait'"]],
+    swarm: ['groups'],
+  },
+]
