@@ -130,9 +130,9 @@ export const durability = [
       [
         'raft/log/spare-pool',
         'await this.#fileSystem.rename(path, spare);\n        return spare;',
-        'await this.#fileSystem.rename(path, spare);\n        this.#ready.push(spare);\n        return spare;',
+        'await this.#fileSystem.rename(path, spare);\n        this.#ready.push({ path: spare, capacity: this.#fullBytes });\n        return spare;',
       ],
-      ['raft/log/spare-pool', 'this.#ready.push(...paths);', 'void paths;'],
+      ['raft/log/spare-pool', 'this.#ready.push(...paths.map((path) => ({ path, capacity: this.#fullBytes })));', 'void paths;'],
       [
         'raft/log/segment-writer',
         'await fileSystem.syncDirectory(directory);\n        spares.recycled(retired);',

@@ -370,7 +370,7 @@ describe('against the naive store', () => {
     if (given.type === 'openSession' || given.type === 'epoch' || isClockReading(given)) return given
     if (given.type === 'advance' || given.type === 'space' || given.type === 'alarm' || given.type === 'auth') return given
     if ('session' in given) return { ...given, session: real(given.session) }
-    if (given.stamp === null) return given
+    if (!('stamp' in given) || given.stamp === null) return given
     return { ...given, stamp: { ...given.stamp, session: real(given.stamp.session) } }
   }
 
