@@ -7,8 +7,6 @@ import { Flag, FrameType } from './frames.js'
 import { frame, Peer } from './peer.test-support.js'
 import { Http2Transport } from './transport.js'
 
-const PROBE = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7)
-
 /** A transport on a socket that completes a write only when the test says so. */
 function connected() {
   const peer = Peer.greeted()
@@ -23,25 +21,6 @@ it('acknowledges a ping at once', () => {
   const { transport, writes } = connected()
   transport.receive(frame(FrameType.PING, 0, 0, Buffer.alloc(8)))
   expect(writes.map(({ bytes }) => bytes)).toEqual([frame(FrameType.PING, Flag.ACK, 0, Buffer.alloc(8))])
-})
-
-it("acknowledges a Go client's window probe ahead of the next response, in the same write", () => {
-  const { peer, transport, writes } = connected()
-  transport.receive(Buffer.concat([frame(FrameType.PING, 0, 0, PROBE), peer.headers(1)]))
-  expect(writes).toEqual([])
-  peer.seen[0]?.stream.respond([':status', '200'], false, true)
-  transport.touch()
-  const acknowledgement = frame(FrameType.PING, Flag.ACK, 0, PROBE)
-  expect(writes).toHaveLength(1)
-  expect(writes[0]?.bytes.subarray(0, acknowledgement.length)).toEqual(acknowledgement)
-  expect(writes[0]?.bytes.length).toBeGreaterThan(acknowledgement.length)
-})
-
-it('acknowledges a window probe at the next tick if nothing else is sent', () => {
-  const { transport, writes } = connected()
-  transport.receive(frame(FrameType.PING, 0, 0, PROBE))
-  transport.tick(1)
-  expect(writes.map(({ bytes }) => bytes)).toEqual([frame(FrameType.PING, Flag.ACK, 0, PROBE)])
 })
 
 it('reuses the memory of a write only after the socket has completed it', () => {

@@ -4,7 +4,6 @@ import type { Clock, Timer } from '@balsa/raft'
 import { ReadThrottle } from '@balsa/service/internal'
 import { recycle } from './byte-output.js'
 import type { Http2Connection } from './connection.js'
-import { holdsOnlyProbeAck } from './window-probe.js'
 
 export interface TransportLimits {
   /** When a connection's socket is full and this many response bytes are queued, the server stops reading from the connection. */
@@ -67,19 +66,13 @@ export class Http2Transport {
 
   tick(nowMs: number): void {
     this.connection.tick(nowMs)
-    if (this.connection.output.length > 0) this.#scheduleFlush()
     this.#afterInput()
     this.#checkProgress(nowMs)
   }
 
   /** Schedules a write at the end of this tick, if the connection has output or has ended. */
   touch(): void {
-    const { output, ended } = this.connection
-    if (ended || (output.length > 0 && !holdsOnlyProbeAck(output))) this.#scheduleFlush()
-  }
-
-  #scheduleFlush(): void {
-    if (this.#flushScheduled) return
+    if (this.#flushScheduled || (this.connection.output.length === 0 && !this.connection.ended)) return
     this.#flushScheduled = true
     this.#events.needsFlush(this)
   }
