@@ -223,11 +223,7 @@ export const elections = [
     key: 'A12',
     title: 'a message of an old leader resets the election timer',
     patches: [
-      [
-        'raft/core/core',
-        'becomeFollower, campaign, isSticky, refuseVote, resetElectionTimer',
-        'becomeFollower, campaign, isSticky, refuseVote, resetElectionTimer',
-      ],
+      ['raft/core/core', 'refuseVote, resetElectionTimer', 'refuseVote, resetElectionTimer'],
       [
         'raft/core/core',
         "case 'installSnapshot':\n            state.send(",

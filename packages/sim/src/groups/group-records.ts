@@ -32,33 +32,33 @@ export class GroupRecord {
     this.isRestored = isRestored
   }
 
-  fail(check: string, message: string): void {
+  violate(check: string, message: string): void {
     this.#records.world.fail(new Violation(check, `group ${this.name} (${formatId(this.#id)}) ${message}`))
   }
 
   onApplied(position: number, command: number): void {
     const known = this.applied[position]
     if (known !== undefined) {
-      if (known !== command) this.fail('group-keeps-writes', `has the commands ${known} and ${command} at position ${position}`)
+      if (known !== command) this.violate('group-keeps-writes', `has the commands ${known} and ${command} at position ${position}`)
       return
     }
-    if (this.isRestored && position === 0) this.fail('group-keeps-writes', 'applies a command without the state of its backup')
-    if (this.applied.includes(command)) this.fail('group-keeps-writes', `applies the command ${command} twice`)
-    else if (!this.proposed.has(command)) this.fail('deleted-group-stays-gone', `applies the command ${command} of another group`)
+    if (this.isRestored && position === 0) this.violate('group-keeps-writes', 'applies a command without the state of its backup')
+    if (this.applied.includes(command)) this.violate('group-keeps-writes', `applies the command ${command} twice`)
+    else if (!this.proposed.has(command)) this.violate('deleted-group-stays-gone', `applies the command ${command} of another group`)
     this.applied.push(command)
   }
 
   onRestored(state: readonly number[]): void {
     if (this.isRestored && this.applied.length === 0) this.applied.push(...(this.#records.backups.get(state.at(-1) ?? 0) ?? []))
-    if (state.some((command, at) => command !== this.applied[at])) this.fail('group-keeps-writes', 'restores a state that it never had')
+    if (state.some((command, at) => command !== this.applied[at])) this.violate('group-keeps-writes', 'restores a state that it never had')
   }
 
   /** Call it when a client's call begins. Returns the check for the length of the state that the call has seen. */
   begin(): (length: number) => void {
     const { seen, isDeleted } = this
     return (length) => {
-      if (isDeleted) this.fail('deleted-group-stays-gone', 'has served a call that began after its deletion had resolved')
-      if (length < seen) this.fail('group-keeps-writes', `shows ${length} commands after it has shown ${seen}`)
+      if (isDeleted) this.violate('deleted-group-stays-gone', 'has served a call that began after its deletion had resolved')
+      if (length < seen) this.violate('group-keeps-writes', `shows ${length} commands after it has shown ${seen}`)
       this.seen = Math.max(this.seen, length)
     }
   }

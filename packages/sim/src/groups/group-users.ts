@@ -78,7 +78,8 @@ export class GroupUsers {
       const [command, check] = [this.#records.nextNumber(), record.begin()]
       record.proposed.add(command)
       const length = (await member.replica().propose(encodeNumbers([command]), limit)).result as number
-      if (record.applied[length - 1] !== command) record.fail('group-keeps-writes', `has not applied ${command} at position ${length - 1}`)
+      if (record.applied[length - 1] !== command)
+        record.violate('group-keeps-writes', `has not applied ${command} at position ${length - 1}`)
       check(length)
     })
   }

@@ -18,7 +18,7 @@ import { converged, describeMembers } from '../swarm/convergence.js'
 import type { Plan } from '../swarm/plan.js'
 import { UNBOUNDED } from '../swarm/replacement-run.js'
 import type { SimMember } from '../world/sim-member.js'
-import { holdsWithin, outcomeWithin, sleep } from '../world/waiting.js'
+import { outcomeWithin, sleep } from '../world/waiting.js'
 import { memberOf, type Settle, World } from '../world/world.js'
 import { GroupRecords } from './group-records.js'
 import { GroupUsers, runningHosts } from './group-users.js'
@@ -119,17 +119,19 @@ export class GroupsRun {
     const { world } = this
     const [random, nemesis] = [this.#random, this.#nemesis]
     const concerned = random.shuffle(world.members.filter(({ out, listedId }) => !out && names.includes(`m${listedId}`)))
-    const victims = concerned.slice(0, 1 + random.int(2))
+    const victims = concerned.slice(0, 1 + random.int((this.#users.places.length - 1) >> 1))
     const [fault, forMs] = [random.next(), 3000 * random.next() ** 2]
     const strike = (): void => {
       const others = world.members.filter((member) => !victims.includes(member))
-      if (fault < 0.1) return cut(nemesis, 'partition', acrossGroups(idsOf(victims), idsOf(others)), 1000 + forMs)
+      // Hosts that crash and return behind a partition run on a stale list.
+      if (fault < 0.15) cut(nemesis, 'partition', acrossGroups(idsOf(victims), idsOf(others)), 2000 + forMs)
+      if (fault < 0.05) return
       for (const victim of victims) {
         world.crash(victim, 'during an operation')
         nemesis.restartLater(victim, forMs)
       }
     }
-    if (fault < 0.25) nemesis.later(300 * random.next() ** 3, strike)
+    if (fault < 0.25) nemesis.later(300 * random.next() ** 5, strike)
   }
 
   async #changeHosts(): Promise<void> {
@@ -265,13 +267,17 @@ export class GroupsRun {
 
   async #checkSettled(): Promise<void> {
     const { world } = this
-    for (const [check, find] of [
-      ['no-directory-left', () => this.#wrongDirectory()],
-      ['leaders-spread', () => this.#wrongLeader()],
-    ] as const) {
-      for (const endMs = world.nowMs + HEAL_MS; find() !== undefined; await holdsWithin(world, POLL_MS, () => false))
-        if (world.nowMs > endMs) violate(world, check, `${find()}: ${this.#describe()}`)
-    }
+    const directory = await this.#lasting(() => this.#wrongDirectory())
+    if (directory !== undefined) violate(world, 'no-directory-left', `${directory}: ${this.#describe()}`)
+    const leader = await this.#lasting(() => this.#wrongLeader())
+    if (leader !== undefined) violate(world, 'leaders-spread', `${leader}: ${this.#describe()}`)
+  }
+
+  /** Advances time until `find` finds no fault. Returns a fault that outlasts the time limit. */
+  async #lasting(find: () => string | undefined): Promise<string | undefined> {
+    const { world } = this
+    for (const endMs = world.nowMs + HEAL_MS; find() !== undefined && world.nowMs < endMs; ) await world.run(world.nowMs + POLL_MS)
+    return find()
   }
 
   #wrongDirectory(): string | undefined {
