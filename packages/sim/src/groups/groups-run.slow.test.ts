@@ -1,13 +1,15 @@
 import { expect, it } from 'vitest'
 import { runSeed } from '../swarm/run-seed.js'
 
+/** Code changes alter what a single seed reaches, so the test tries successive ones. */
+const LAST_SEED = 16
+
 it('hosts keep their groups through faults, moves, restores, deletions and changes of the hosts', async () => {
-  const reached = new Set<string>()
-  for (const seed of [1, 5, 6]) {
+  const missing = new Set(['group created again', 'group moved', 'group restored', 'host removed', 'host lost its disk'])
+  for (let seed = 1; seed <= LAST_SEED && missing.size > 0; seed++) {
     const { violation, coverage } = await runSeed(seed, { profile: 'groups', globals: globalThis })
     expect(violation, `replay: npm run sim -- --profile groups --replay ${seed}`).toBeNull()
-    for (const mark of Object.keys(coverage)) reached.add(mark)
+    for (const mark of Object.keys(coverage)) missing.delete(mark)
   }
-  const wanted = ['group created again', 'group moved', 'group restored', 'host removed', 'host lost its disk']
-  expect([...reached]).toEqual(expect.arrayContaining(wanted))
+  expect([...missing]).toEqual([])
 })
