@@ -80,7 +80,7 @@ async function reportIdle(when, members) {
   report(`Memory of each idle host, ${when}`, `${members.map((member) => residentMibOf(member).toFixed(0)).join(', ')} MiB`, '300 MiB')
 }
 
-/** Waits until each group has its preferred leader, or until the time limit. Returns each host's number of leaders. @param {Member} member */
+/** Waits a limited time until each group has its preferred leader. Returns each host's number of leaders. @param {Member} member */
 async function settledLeaders(member) {
   for (const endMs = performance.now() + SETTLE_LIMIT_MS; ; await sleep(500)) {
     /** @type {{ leader: string | null, hosts: string[] }[]} */

@@ -38,8 +38,8 @@ const calls = {
   },
 }
 
-process.on('message', async (/** @type {[string, ...unknown[]]} */ [call, ...values]) => {
-  process.send?.({ result: await calls[call]?.(...values) })
+process.on('message', (/** @type {[string, ...unknown[]]} */ [call, ...values]) => {
+  void calls[call]?.(...values).then((result) => process.send?.({ result }))
 })
 process.on('disconnect', () => process.exit())
 process.send?.({})

@@ -7,6 +7,7 @@ const isText = (value) => typeof value === 'string' && value.isWellFormed() && !
 const isOptionalText = (value) => value === undefined || isText(value)
 const isAmount = (value) => Number.isSafeInteger(value) && value >= 0
 const balanceOf = (sql, name) => sql.get`SELECT balance FROM accounts WHERE name = ${name}`?.balance
+const credit = (sql, name, amount) => sql.run`UPDATE accounts SET balance = balance + ${amount} WHERE name = ${name}`
 
 function open(sql, { account, balance }) {
   const { changes } = sql.run`INSERT INTO accounts VALUES (${account}, ${balance}) ON CONFLICT DO NOTHING`
@@ -23,8 +24,8 @@ function transfer(sql, { id = null, from, to, amount, memo = '' }) {
   if (source === undefined || target === undefined) return { error: 'no such account' }
   if (source < amount) return { error: 'insufficient funds' }
   if (!isAmount(target + amount)) return { error: 'the balance would be too large' }
-  sql.run`UPDATE accounts SET balance = balance - ${amount} WHERE name = ${from}`
-  sql.run`UPDATE accounts SET balance = balance + ${amount} WHERE name = ${to}`
+  credit(sql, from, -amount)
+  credit(sql, to, amount)
   return { number: sql.run`INSERT INTO transfers VALUES (NULL, ${id}, ${from}, ${to}, ${amount}, ${memo})`.lastInsertRowid }
 }
 

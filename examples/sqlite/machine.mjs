@@ -34,7 +34,7 @@ export function openLedger(directory) {
     apply(batch) {
       db.exec('BEGIN IMMEDIATE')
       const results = batch.map(({ command }) => parse(command).run(sql))
-      sql.run`REPLACE INTO applied VALUES (1, ${batch.at(-1).index})`
+      db.prepare('REPLACE INTO applied VALUES (1, ?)').run(batch.at(-1).index)
       db.exec('COMMIT')
       return results
     },

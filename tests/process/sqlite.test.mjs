@@ -16,7 +16,6 @@ import { packTarball } from '../support/tarball.mjs'
 import { Clients, TENANTS } from './sqlite/clients.mjs'
 import { FIRST_HOSTS, LedgerService } from './sqlite/service.mjs'
 
-const PAGE = 'examples/sqlite/README.md'
 const MB = 1_000_000
 const SIZE_MB = Number(process.env['BALSA_SQLITE_MB'] ?? 4)
 const MEMO_BYTES = 250_000
@@ -35,7 +34,7 @@ before(async () => {
   // Borrow the checkout's dependencies. tests/release/install.long.test.mjs covers their installation.
   symlinkSync(join(root, 'node_modules'), join(installed, 'node_modules'))
   for (const target of [cwd, join(cwd, 'next')]) cpSync(join(installed, 'examples/sqlite'), target, { recursive: true })
-  appendFileSync(join(cwd, 'next/ledger.mjs'), codeOf(PAGE, 'js'))
+  appendFileSync(join(cwd, 'next/ledger.mjs'), codeOf('examples/sqlite/README.md', 'js'))
 })
 after(() => rmSync(cwd, { recursive: true, force: true }))
 
@@ -65,9 +64,9 @@ test('the ledger names the Node.js that it needs', async () => {
 
 test("the commands of the ledger's page work, and so does an imported database", async (t) => {
   const service = await serviceIn(t, 'imported')
-  service.spawn('sh', '-c', `exec ${codeOf(PAGE, 'sh', 0)}`)
+  service.spawn('sh', '-c', `exec ${codeOf('examples/sqlite/README.md', 'sh', 0)}`)
   await service.healthy(FIRST_HOSTS)
-  const commands = codeOf(PAGE, 'sh', 1).replace(/:800(\d)/g, (_, number) => `:${service.ports[number - 1]}`)
+  const commands = codeOf('examples/sqlite/README.md', 'sh', 1).replace(/:800(\d)/g, (_, number) => `:${service.ports[number - 1]}`)
   const { out } = await execute('sh', ['-ec', commands])
   assert.ok(out.endsWith(commands.split('# ')[1]), out)
 
@@ -224,7 +223,8 @@ test(`the ledger applies each transfer once, and keeps ${SIZE_MB} MB, whatever h
   const copies = (await Promise.all(Object.keys(service.hosts).map((name) => service.copiesOn(name)))).flat()
   for (const { name, hosts } of groups) {
     const own = copies.filter(({ tenant }) => tenant === name)
-    assert.deepEqual(own.map(({ host }) => host).sort(), hosts.toSorted(), `the hosts that have a copy of ${name}`)
+    assert.deepEqual(new Set(own.map(({ host }) => host)), new Set(hosts), `the hosts that have a copy of ${name}`)
+    assert.equal(own.length, hosts.length, `the copies of ${name}`)
     for (const copy of own) assert.deepEqual(copy.rows, own[0].rows, `${name} differs on ${copy.host}`)
     console.log(name, clients.verify(name, own[0].rows))
   }

@@ -32,12 +32,12 @@ type Reads = Pick<Replica, 'read' | 'readWithAge' | 'readIndex'>
 
 /** A host opens members and moves leaders by itself, so a read in a healthy group would otherwise fail now and then. */
 function retriedReads({ read, readWithAge, readIndex }: Reads, clock: Clock): Reads {
-  const retried = <Value>(options: ReadOptions, attempt: (options: CallOptions) => Promise<Value>): Promise<Value> =>
+  const retried = <Value>(attempt: (options: CallOptions) => Promise<Value>, options: ReadOptions = {}): Promise<Value> =>
     options?.consistency === 'stale' ? attempt(options) : retryCall(clock, options, attempt)
   return {
-    read: (query, options = {}) => retried(options, (limited) => read(query, limited)),
-    readWithAge: (query, options = {}) => retried(options, (limited) => readWithAge(query, limited)),
-    readIndex: (options = {}) => retried(options, readIndex),
+    read: (query, options) => retried((limited) => read(query, limited), options),
+    readWithAge: (query, options) => retried((limited) => readWithAge(query, limited), options),
+    readIndex: (options) => retried(readIndex, options),
   }
 }
 
