@@ -70,6 +70,7 @@ export default {
     },
     'packages/node': { entry: ['src/**/*.test.ts', 'src/**/*.worker.ts'], project: ['src/**/*.ts'] },
     'packages/adapters': { entry: ['src/**/*.test.ts'], project: ['src/**/*.ts'], ignoreDependencies: peers },
+    'packages/util': { entry: ['src/**/*.test.ts'], project: ['src/**/*.ts'] },
     'packages/host': {
       entry: ['src/index.ts', 'src/**/*.test.ts'],
       project: ['src/**/*.ts'],

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 // @ts-check
-/** `npm run docs:errors`: generates docs/errors.md from the comments in packages/raft/src/base/errors.ts. */
+/** `npm run docs:errors`: generates docs/errors.md from the comments in packages/util/src/errors.ts. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
 import { root } from './processes.mjs'
 
-export const sourcePath = 'packages/raft/src/base/errors.ts'
+export const sourcePath = 'packages/util/src/errors.ts'
 export const documentPath = 'docs/errors.md'
 
 const families = /** @type {const} */ ({
@@ -47,7 +47,7 @@ export function renderErrors(codes) {
   const lines = [
     '# Errors',
     '',
-    '<!-- Written by `npm run docs:errors` from the comments in packages/raft/src/base/errors.ts. Change it there. -->',
+    '<!-- Written by `npm run docs:errors` from the comments in packages/util/src/errors.ts. Change it there. -->',
     '',
     'Every error that leaves Balsa is a `BalsaError` with a `code` and a `family`. Codes and families are a contract; texts are not.',
     'The family alone tells whether the operation can have taken effect (`error.outcome`).',

@@ -20,15 +20,16 @@ import { root } from './processes.mjs'
 
 /** @type {readonly Package[]} */
 export const PACKAGES = [
+  { name: 'util', layer: 0, isDeterministic: true },
   {
     name: 'raft',
-    layer: 0,
+    layer: 1,
     isDeterministic: true,
     folders: ['base', 'ports', 'space', 'core', 'wire', 'log', 'replica', 'repair', 'member', 'testing', 'internal'],
   },
   {
     name: 'machine',
-    layer: 1,
+    layer: 2,
     isDeterministic: true,
     folders: [
       'backend',
@@ -45,28 +46,28 @@ export const PACKAGES = [
       'internal',
     ],
   },
-  { name: 'proto', layer: 1, isDeterministic: true },
-  { name: 'engine', layer: 2, isDeterministic: true },
+  { name: 'proto', layer: 2, isDeterministic: true },
+  { name: 'engine', layer: 3, isDeterministic: true },
   {
     name: 'kv',
-    layer: 2,
+    layer: 3,
     isDeterministic: true,
     folders: ['api', 'libraries', 'store', 'conformance', 'internal'],
     // The store's interface names the types of locks, queues and mirrors.
     importsTypes: { api: 'libraries' },
   },
-  { name: 'host', layer: 3 },
-  { name: 'client', layer: 4, isDeterministic: true },
-  { name: 'service', layer: 5, isDeterministic: true },
-  { name: 'server', layer: 6, folders: ['base', 'auth', 'transport', 'api', 'listener', 'config', 'member', 'internal'] },
-  { name: 'sim', layer: 6, isDeterministic: true },
-  { name: 'console', layer: 7 },
-  { name: 'playground', layer: 7 },
-  { name: 'node', layer: 8 },
-  { name: 'replicate', layer: 9 },
-  { name: 'adapters', layer: 9 },
-  { name: 'cli', layer: 9 },
-  { name: 'balsa', layer: 10 },
+  { name: 'host', layer: 4 },
+  { name: 'client', layer: 5, isDeterministic: true },
+  { name: 'service', layer: 6, isDeterministic: true },
+  { name: 'server', layer: 7, folders: ['base', 'auth', 'transport', 'api', 'listener', 'config', 'member', 'internal'] },
+  { name: 'sim', layer: 7, isDeterministic: true },
+  { name: 'console', layer: 8 },
+  { name: 'playground', layer: 8 },
+  { name: 'node', layer: 9 },
+  { name: 'replicate', layer: 10 },
+  { name: 'adapters', layer: 10 },
+  { name: 'cli', layer: 10 },
+  { name: 'balsa', layer: 11 },
 ]
 
 export const LINT_FILE = '.oxlintrc.layers.json'

@@ -8,7 +8,7 @@ import { root } from '../processes.mjs'
 const source = 'packages/console/src'
 const target = join(root, 'packages/server/src/api/console/generated/parts.ts')
 /** Aliases that resolve the packages to their sources, so that no build is needed. */
-const packages = ['kv', 'machine', 'raft'].flatMap((name) =>
+const packages = ['kv', 'machine', 'raft', 'util'].flatMap((name) =>
   ['/internal', ''].map((entry) => [`@balsa/${name}${entry}`, join(root, `packages/${name}/src${entry}/index.ts`)]),
 )
 

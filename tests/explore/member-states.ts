@@ -2,7 +2,7 @@
  * The states of single members, and the transitions between them. The core runs each action once in each state, however many states of
  * the cluster contain that state. It gets there by a replay of the actions that first led there, so no core is ever copied.
  */
-import { BalsaError } from '../../packages/raft/src/base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { ZERO_INDEX } from '../../packages/raft/src/base/types.js'
 import type { Message } from '../../packages/raft/src/core/messages.js'
 import { type Action, actionsOf, limitOf } from './actions.js'

@@ -17,7 +17,7 @@ const short = (/** @type {import('node:crypto').Hash} */ hash) => hash.digest('h
 /** Hashes the built code of the packages that mutants run in, and the tests that may catch them. */
 export function buildHash() {
   const hash = createHash('sha256')
-  for (const name of ['raft', 'kv', 'engine', 'client', 'host', 'service', 'server', 'sim', 'balsa']) {
+  for (const name of ['util', 'raft', 'kv', 'engine', 'client', 'host', 'service', 'server', 'sim', 'balsa']) {
     const dist = new URL(`packages/${name}/dist/`, root)
     const files = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((file) => /^(?!bundle).*\.js$/.test(file))
     for (const file of files.sort()) hash.update(`${name}/${file}\0`).update(readFileSync(new URL(file, dist)))

@@ -14,7 +14,7 @@ const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.jso
 export async function publicApi(checkout) {
   /** @param {string} path */
   const load = (path) => import(pathToFileURL(join(checkout, 'packages', path)).href)
-  const { ERROR_FAMILIES } = await load('raft/dist/base/errors.js')
+  const { ERROR_FAMILIES } = await load('raft/dist/index.js')
   const { FLAG_NAMES } = await load('server/dist/config/flags.js')
   const { main } = await load('cli/dist/main.js')
   return new Map([

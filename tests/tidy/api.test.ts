@@ -5,7 +5,8 @@ import { expect, it } from 'vitest'
 import { createProgram, entries, exportsOf, isGenerated, membersOf } from '../../scripts/api/surface.mjs'
 
 /** Matches the files whose members need no doc comment, because the type's comment or the file's header describes them. */
-const DESCRIBED_AS_A_WHOLE = /\/packages\/raft\/src\/(?:base\/(?:errors|types)|ports\/[\w-]+|log\/storage|core\/(?:effects|messages))\.ts$/
+const DESCRIBED_AS_A_WHOLE =
+  /\/packages\/(?:util\/src\/errors|raft\/src\/(?:base\/types|ports\/[\w-]+|log\/storage|core\/(?:effects|messages)))\.ts$/
 
 const program = createProgram()
 const checker = program.getTypeChecker()

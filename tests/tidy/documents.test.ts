@@ -1,8 +1,8 @@
 /** Generated documents are current. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { ERROR_FAMILIES } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { ERROR_FAMILIES } from '../../packages/raft/src/base/errors.js'
 import { documentPath, readCodes, renderErrors, sourcePath } from '../../scripts/docs-errors.mjs'
 import { repositoryRoot } from './source.js'
 

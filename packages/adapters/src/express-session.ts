@@ -1,7 +1,7 @@
 // oxlint-disable typescript/no-misused-promises -- express-session passes a callback, and the promise then never rejects.
 import type { IncomingMessage } from 'node:http'
 import type { KeyValue, Namespace } from '@balsa/kv'
-import { checkOptions } from '@balsa/raft/internal'
+import { checkOptions } from '@balsa/util/internal'
 import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'

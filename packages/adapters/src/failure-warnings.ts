@@ -1,4 +1,4 @@
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 /** Reports failed calls whose promise a library or an application usually drops. An outage gives one warning, not one for each request. */
 export class FailureWarnings {

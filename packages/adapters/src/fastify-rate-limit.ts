@@ -1,5 +1,5 @@
 import type { Namespace, WithTtl } from '@balsa/kv'
-import { checkOptions } from '@balsa/raft/internal'
+import { checkOptions } from '@balsa/util/internal'
 import { type Callback, settle } from './adapter-store.js'
 import { COUNTER_OPTIONS, checkBlockSize, type CounterName, HitCounters, type RateLimitStoreOptions } from './hit-counters.js'
 import { Registration } from './limit-registration.js'

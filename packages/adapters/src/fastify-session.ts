@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { Namespace } from '@balsa/kv'
-import { checkOptions } from '@balsa/raft/internal'
+import { checkOptions } from '@balsa/util/internal'
 import { type Callback, settle } from './adapter-store.js'
 import { holdResponse, holdResponses } from './held-responses.js'
 import { isSavedByPlugin } from './session-call-stack.js'

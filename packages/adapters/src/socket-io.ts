@@ -1,6 +1,6 @@
 import type { Namespace } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { checkOptions } from '@balsa/raft/internal'
+import { checkOptions } from '@balsa/util/internal'
 import { adapterNamespace } from './adapter-store.js'
 import { beforeCloseOf } from './before-close.js'
 import { AcceptedWork } from './socket-io/accepted-work.js'

@@ -1,6 +1,6 @@
 /** Asks a server over HTTP whether it is etcd, and how it is. */
 import { type DialOptions, httpGet } from '@balsa/node/internal'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 /** Balsa has etcd's /version page too, but only etcd lacks /status. False if the server does not respond. */
 export async function isEtcd(endpoint: string, timeoutMs: number, tls: DialOptions | null): Promise<boolean> {

@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { readLines, readText } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { UsageError } from './text.js'
 
 /** How messages refer to a FILE argument. */

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { type Connect, parseAddress, socketFailure } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 /** Opens connections to one of a cluster's peer ports. It stays with a member for as long as that member accepts them. */
 export class PeerPorts {

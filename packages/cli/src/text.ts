@@ -1,5 +1,5 @@
 import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { escapeControl } from '@balsa/server/internal'
 import { EXIT, type ExitCode } from './io.js'
 

@@ -17,7 +17,7 @@
 import type { Condition, Operation, RangeSelection, Selection, Transaction } from '@balsa/kv'
 import { toTxn } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { parseLease } from './leases.js'
 import { wholeNumber } from './selection.js'
 import { UsageError } from './text.js'

@@ -1,4 +1,5 @@
-import { beginFrame, ByteWriter, endFrame } from '@balsa/raft/internal'
+import { beginFrame, endFrame } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { encodeResponse, ScriptedCluster, testCrc32 } from './scripted-cluster.test-support.js'
 

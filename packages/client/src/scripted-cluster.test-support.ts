@@ -21,7 +21,8 @@ import {
   writeResponse,
 } from '@balsa/machine/internal'
 import { type AppliedCommand, asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
-import { ByteWriter, CLIENT_MAGIC, type Connection, FrameDecoder, MemoryStreams } from '@balsa/raft/internal'
+import { CLIENT_MAGIC, type Connection, FrameDecoder, MemoryStreams } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 import { Client, type ClientOptions } from './client.js'
 
 /** A stand-in checksum. The real CRC-32 comes from the host package. */

@@ -1,5 +1,5 @@
 /** Builds the `balsactl` command lines that are equivalent to the console's actions. */
-import { shellWord } from '@balsa/raft/internal'
+import { shellWord } from '@balsa/util/internal'
 import { toHex, toText } from './bytes.js'
 
 /** Whether the bytes are visible text. Other bytes are written in hexadecimal. */

@@ -1,5 +1,5 @@
 import { prefixRange } from '@balsa/kv/internal'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { showKey } from './bytes.js'
 import { preview } from './content.js'
 import { formatCount } from './format.js'

@@ -1,6 +1,6 @@
 import { keyFromString, TABLES, type TableReader } from '@balsa/machine/internal'
 import { MemoryFileSystem, SeededRandom } from '@balsa/raft'
-import { ByteWriter } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, test } from 'vitest'
 import { hasCode } from './context.js'
 import { ALL, dump, filesOf, fill, forSeeds, idle, open, pathsOf, randomKey, send, textOf } from './engine.test-support.js'

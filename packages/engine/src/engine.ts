@@ -27,7 +27,7 @@ import {
   type WriteBatch,
 } from '@balsa/machine/internal'
 import { BalsaError, type IncomingState, type SharedState } from '@balsa/raft'
-import { invariant, messageOf } from '@balsa/raft/internal'
+import { invariant, messageOf } from '@balsa/util/internal'
 import { EngineContext, type EngineFiles, hasCode, type OnScanProgress, stopped } from './context.js'
 import { createDirectory, findManifest, removeLeftovers, segmentNames, stagedName } from './files/directory.js'
 import { emptyManifest, MANIFEST, type Manifest } from './files/manifest.js'

@@ -1,5 +1,5 @@
 import type { BackendReplacement, ByteString, Table } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { stopped } from './context.js'
 import { MANIFEST, writeManifest } from './files/manifest.js'
 import type { State } from './state.js'

@@ -1,5 +1,5 @@
 import type { Steps } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { type EngineContext, hasCode } from './context.js'
 import type { Manifest } from './files/manifest.js'
 import { SegmentSet } from './files/segment-set.js'

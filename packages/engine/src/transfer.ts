@@ -5,7 +5,7 @@
  */
 import { bytesEqual } from '@balsa/machine/internal'
 import type { BalsaError, FileHandle, IncomingState, SharedState } from '@balsa/raft'
-import { ByteWriter, invariant } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/util/internal'
 import { type EngineContext, corrupt, hasCode } from './context.js'
 import { stagedName } from './files/directory.js'
 import { decodeManifest, encodeManifest, MAGIC, MAX_MANIFEST_BYTES, type Manifest, writeManifest } from './files/manifest.js'

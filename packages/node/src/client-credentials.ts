@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import type { TlsOptions } from '@balsa/host'
 import { expiryNotice, requireTls } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 export type ClientTlsPaths = { readonly [Name in keyof TlsOptions]?: string | undefined }
 

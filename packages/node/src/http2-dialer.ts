@@ -10,7 +10,7 @@ import type {
 } from '@balsa/client/internal'
 import type { TlsOptions } from '@balsa/host'
 import { acceptSameNameCas, type Connect, observeRejection, secureContextOptions, socketFailure } from '@balsa/host/internal'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { rotatingLookup } from './rotating-lookup.js'
 
 /** The error codes of RFC 9113. Importing Node's `constants` would load its HTTP/2 module into every program. */

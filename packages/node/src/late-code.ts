@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 
 /** Resolves to code that a running process loads at its first use. Throws UNAVAILABLE if a deploy has deleted the package's files. */
 export async function lateCode<Module>(call: string, loading: Promise<Module>): Promise<Module> {

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type BackupInfo, backupState, lateCode } from '@balsa/node/internal'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { MachineHooks } from './command-machine.js'
 import type { InstancePorts } from './member-context.js'
 

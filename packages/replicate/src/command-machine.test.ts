@@ -1,5 +1,6 @@
 import { asIndex, asTerm } from '@balsa/raft'
-import { ByteWriter, REPLICATE_TAG } from '@balsa/raft/internal'
+import { REPLICATE_TAG } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { CommandMachine } from './command-machine.js'
 import { type LogEntry, writeRecord } from './entries.js'

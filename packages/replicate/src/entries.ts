@@ -21,7 +21,8 @@
  *   subject varints session, sequence, floor and sinceIndex; or the string name of the migration; or nothing
  */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
-import { ByteReader, type ByteWriter, type SessionCommand } from '@balsa/raft/internal'
+import type { SessionCommand } from '@balsa/raft/internal'
+import { ByteReader, type ByteWriter } from '@balsa/util/internal'
 import type { CommandResult } from './results.js'
 import type { Changes } from './state/changes.js'
 

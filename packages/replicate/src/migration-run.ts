@@ -6,7 +6,7 @@
 import { outsideContext } from '@balsa/host/internal'
 import { cloneState, isObject, isRecord } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { CommandMachine } from './command-machine.js'
 import type { BatchRecord, Schema } from './entries.js'
 import { type Field, nameOf, nameOfField, objectAt, objectLacking } from './fields.js'

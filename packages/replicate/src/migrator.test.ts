@@ -1,5 +1,5 @@
+import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { ByteWriter } from '@balsa/raft/internal'
 import { writeRecord } from './entries.js'
 import { encodeValue } from '../../node/src/replica/values.js'
 import { backupWithoutSchema, simulate } from './simulation/simulate.js'

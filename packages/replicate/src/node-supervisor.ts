@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Context, createContext, Script } from 'node:vm'
 import { inSingleContext } from '@balsa/host/internal'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 import type { Supervisor } from './member-context.js'
 
 /** The members' exit listeners. They share one listener on `process`, because Node.js warns about more than ten. */

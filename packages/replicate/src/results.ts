@@ -1,7 +1,7 @@
 /** A command's result in the log: its return value, or its error's name, message and primitive properties. */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
 import { BalsaError, isErrorCode } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 export interface CommandResult {
   readonly ok: boolean

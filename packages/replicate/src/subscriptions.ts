@@ -1,7 +1,7 @@
 /** Tells the application when a selection of the committed state has changed. Selections are compared by their encoding. */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { MemberContext } from './member-context.js'
 import type { Migrator } from './migrator.js'
 import type { Code } from './state/transaction.js'

@@ -1,7 +1,8 @@
 import { connect, type Socket } from 'node:net'
 import { crc32 } from '@balsa/host'
 import { type ClientRequest, decodeResponse, MAX_CLIENT_FRAME_BYTES, type ServerResponse, writeRequest } from '@balsa/machine/internal'
-import { ByteWriter, CLIENT_MAGIC, FrameDecoder } from '@balsa/raft/internal'
+import { CLIENT_MAGIC, FrameDecoder } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 
 /** A test connection that sends arbitrary bytes and records everything it receives. */
 export class RawClient {

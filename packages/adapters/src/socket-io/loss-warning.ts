@@ -1,4 +1,4 @@
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 /** Warns of lost events, once until a message has been published again. */
 export class LossWarning {

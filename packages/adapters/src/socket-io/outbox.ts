@@ -8,7 +8,7 @@
 import { setImmediate } from 'node:timers'
 import { AS_MESSAGE, CHANNEL_PREFIX } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
-import { Fifo } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 import type { AdapterStore } from '../promised-store.js'
 import type { AcceptedWork } from './accepted-work.js'
 import type { EncodedMessage } from './messages.js'

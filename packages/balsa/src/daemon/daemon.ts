@@ -4,7 +4,8 @@ import { performance } from 'node:perf_hooks'
 import { isatty } from 'node:tty'
 import { NodeClock } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
-import { codeOf, errorFields, type Logger, messageOf } from '@balsa/raft/internal'
+import { errorFields, type Logger } from '@balsa/raft/internal'
+import { codeOf, messageOf } from '@balsa/util/internal'
 import { formatId, Member, VERSION } from '@balsa/server'
 import {
   createLogger,

@@ -1,7 +1,7 @@
 import { appendFileSync, closeSync, constants, openSync } from 'node:fs'
 import type { Writable } from 'node:stream'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { ServerConfig } from '@balsa/server/internal'
 import { LogRotator } from './log-rotator.js'
 

@@ -1,7 +1,8 @@
 /** The readiness notification of a systemd unit with `Type=notify`; see sd_notify(3). */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { type Logger, messageOf } from '@balsa/raft/internal'
+import type { Logger } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 /** Tells systemd that the member is ready. Does nothing outside systemd, and never rejects. */
 export async function notifyReady(socketPath: string | undefined, logger: Pick<Logger, 'warn'>): Promise<void> {

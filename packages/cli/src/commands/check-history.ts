@@ -1,6 +1,6 @@
 import { constants } from 'node:buffer'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { checkJsonLines, type CheckResult, type Verdict } from '@balsa/sim/checker'
 import { inputText, sourceName } from '../input.js'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'

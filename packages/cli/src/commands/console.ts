@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { messageOf, shellWord } from '@balsa/raft/internal'
+import { messageOf, shellWord } from '@balsa/util/internal'
 import { ConsoleProxy } from '../console-proxy.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks'
 import { httpGet } from '@balsa/node/internal'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { listing } from '../output.js'

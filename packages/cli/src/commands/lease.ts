@@ -1,6 +1,6 @@
 import { NodeClock } from '@balsa/host'
 import type { LeaseInfo } from '@balsa/kv'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { escapeControl } from '@balsa/server/internal'
 import { displayBytes, jsonBytes } from '../bytes.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'

@@ -9,7 +9,7 @@ import {
   type Selection,
 } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { escapeControl } from '@balsa/server/internal'
 import { type Encoding, type EncodingFlags, encodingOf, readValue } from '../bytes.js'
 import { entryJson, entryLines } from '../entries.js'

@@ -1,7 +1,7 @@
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import { DEFAULT_DEADLINE_MS } from '@balsa/kv/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
-import { offAbort, onAbort } from '@balsa/raft/internal'
+import { offAbort, onAbort } from '@balsa/util/internal'
 import type { GrpcCall } from '../grpc/grpc-call.js'
 import { GrpcChannel, type GrpcChannelOptions } from '../grpc/grpc-channel.js'
 import type { HeaderFields } from '../grpc/http2.js'

@@ -1,5 +1,5 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { offAbort, onAbort } from '@balsa/raft/internal'
+import { offAbort, onAbort } from '@balsa/util/internal'
 import type { GrpcChannel } from '../grpc/grpc-channel.js'
 import { attemptUnary, type RpcMethod, type UnaryAttempt } from './unary.js'
 

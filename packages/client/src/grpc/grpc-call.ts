@@ -1,6 +1,6 @@
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { type GrpcStatus, statusOf, statusOfHttp } from './grpc-status.js'
 import type { HeaderFields, Http2Session, Http2Stream } from './http2.js'
 import { framed, MessageFrames } from './message-frames.js'

@@ -1,5 +1,5 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 export interface HistoryGateOptions {
   readonly endpoint: string

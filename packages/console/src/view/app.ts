@@ -1,5 +1,5 @@
 /** The console's entry point: the header, the screens and the polling loop. */
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { ClusterReport } from '@balsa/server/internal'
 import { readAddress } from '../address.js'
 import { roleOf } from '../cluster.js'

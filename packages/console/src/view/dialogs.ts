@@ -1,5 +1,5 @@
 /** Opens a modal dialog, which removes itself when it closes. */
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { Gateway } from '../gateway.js'
 import { h, setText } from './dom.js'
 

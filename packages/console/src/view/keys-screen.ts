@@ -1,6 +1,6 @@
 /** The keys screen: a page of keys with their previews, and the panel of the selected key. */
 import { bytesEqual } from '@balsa/machine/internal'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { type Address, addressOf, addressOfNewKey, readAddress } from '../address.js'
 import { parseKey, showKey } from '../bytes.js'
 import { plural } from '../format.js'

@@ -10,7 +10,7 @@
  */
 import { bytesEqual, keyFromString, newerVersion, TABLES } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { type EngineContext, corrupt, hasCode } from '../context.js'
 import { type Roots, readLink, writeLink } from '../tree/node.js'
 import { setU32, u32At } from './pointer.js'

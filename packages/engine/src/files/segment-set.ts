@@ -4,7 +4,7 @@
  * A segment is dead if it was closed to appends before a durable checkpoint froze the tables, and that checkpoint refers to none of its
  * bytes. A dead segment is deleted when no older reader pins it. A logical clock orders these events.
  */
-import { everyOf, invariant } from '@balsa/raft/internal'
+import { everyOf, invariant } from '@balsa/util/internal'
 import { asDamage, type EngineContext, corrupt, hasCode, stopped } from '../context.js'
 import { encodeManifest, type Manifest } from './manifest.js'
 import type { Pointer } from './pointer.js'

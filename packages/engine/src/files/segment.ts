@@ -1,5 +1,5 @@
 import type { FileHandle } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { type EngineContext, corrupt, hasCode } from '../context.js'
 import { copy } from './pointer.js'
 

@@ -8,7 +8,7 @@
  * A manifest is appended only once it is durable as `MANIFEST`, so a newer manifest in a spare file proves that `MANIFEST` is stale.
  */
 import type { FileHandle } from '@balsa/raft'
-import { ByteWriter, invariant } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/util/internal'
 import { type EngineContext, hasCode } from '../context.js'
 import { decodeManifest, type Manifest } from './manifest.js'
 import { u32At } from './pointer.js'

@@ -5,7 +5,7 @@
  * highest index that may become durable, has reached it. Values may reach the disk earlier, but no manifest refers to them.
  */
 import type { Timer } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { MANIFEST, writeManifest } from '../files/manifest.js'
 import type { Cut, State } from '../state.js'
 

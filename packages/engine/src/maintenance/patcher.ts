@@ -8,7 +8,8 @@
  * however far the peer has advanced. A torn write leaves damage, which the next attempt finds again.
  */
 import { type ByteString, type Steps, type Table, TABLES } from '@balsa/machine/internal'
-import { ByteReader, ByteWriter, invariant, type StateDamage, type StatePatcher } from '@balsa/raft/internal'
+import type { StateDamage, StatePatcher } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, invariant } from '@balsa/util/internal'
 import { type EngineFiles, hasCode } from '../context.js'
 import type { Pointer } from '../files/pointer.js'
 import type { State } from '../state.js'

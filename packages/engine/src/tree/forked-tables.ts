@@ -1,5 +1,5 @@
 import type { ByteString, Table } from '@balsa/machine/internal'
-import { Fifo } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 import type { NodeLink } from './node.js'
 import { memoryOf } from './node-store.js'
 import { Tables } from './tables.js'

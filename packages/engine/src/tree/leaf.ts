@@ -4,7 +4,7 @@
  *     u16 length of the prefix shared with the previous key | u16 suffix length | u16 cell length | suffix | cell (cell.ts)
  */
 import { type ByteString, keyToString, MAX_TABLE_KEY_BYTES } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { copy, setU16, u16At } from '../files/pointer.js'
 
 const HEADER_BYTES = 6

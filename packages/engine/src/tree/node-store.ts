@@ -1,5 +1,5 @@
 import type { Steps } from '@balsa/machine/internal'
-import { ByteWriter, invariant } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/util/internal'
 import { corrupt, type EngineLimits, hasCode } from '../context.js'
 import type { SegmentSet } from '../files/segment-set.js'
 import { Leaf } from './leaf.js'

@@ -8,7 +8,7 @@
  * between the two copies. A link to a leaf omits it.
  */
 import { type ByteString, keyToString } from '@balsa/machine/internal'
-import { ByteReader, type ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, type ByteWriter } from '@balsa/util/internal'
 import type { Pointer } from '../files/pointer.js'
 import type { Leaf } from './leaf.js'
 

@@ -5,7 +5,7 @@
 import { closeSync, constants, fchmodSync, fstatSync, openSync, promises, type Stats } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { BalsaError } from '@balsa/raft'
-import { codeOf, messageOf, shellWord } from '@balsa/raft/internal'
+import { codeOf, messageOf, shellWord } from '@balsa/util/internal'
 import { denialError, isDenial, isPermitted, isRestricted, notPermitted, requireNetwork } from '../runtime/permissions.js'
 import { BLOCKING_CALLS } from './file-calls.js'
 import { isClaim } from './lock-claim.js'

@@ -1,7 +1,7 @@
 /** The asynchronous system calls behind `NodeFileSystem`. They reject with Node's own errors. */
 import * as fs from 'node:fs'
 import { promisify } from 'node:util'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 
 export interface FileStatus {
   readonly size: number

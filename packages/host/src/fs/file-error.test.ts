@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm'
+import { codeOf } from '@balsa/util/internal'
 import { expect, it } from 'vitest'
-import { codeOf } from '@balsa/raft/internal'
 import { fileError } from './node-file-system.js'
 
 const foreign = (code: string | number): unknown => runInNewContext('Object.assign(new Error("foreign"), { code })', { code })

@@ -3,7 +3,7 @@
  * and the lock socket then stops Turbopack. A directory that has other contents, such as the project itself, gets no such file.
  */
 import { join } from 'node:path'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 import { isVolumeEntry } from './directory-access.js'
 import { isClaim } from './lock-claim.js'
 import { isSystemLockFile } from './system-lock.js'

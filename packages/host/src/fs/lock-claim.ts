@@ -17,7 +17,7 @@ import { closeSync, lstatSync, openSync, readdirSync, symlinkSync, unlinkSync } 
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 import { atExit } from '../runtime/at-exit.js'
 import { ownNamespaceTag } from './pid-namespace.js'
 import type { Release, SystemLock } from './system-lock.js'

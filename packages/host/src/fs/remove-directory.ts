@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { BalsaError, type FileSystem } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 /** Durably deletes a directory with all that it holds, without following links. No error if it is missing. Throws IO_ERROR. */
 export async function removeDirectory(fileSystem: FileSystem, path: string): Promise<void> {

@@ -11,7 +11,7 @@
 import { spawn } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 
 export type Release = () => Promise<void>
 

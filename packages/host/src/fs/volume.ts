@@ -2,7 +2,7 @@
 import { closeSync, existsSync, fstatSync, openSync, statfsSync } from 'node:fs'
 import { dirname, parse, resolve } from 'node:path'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { readFile } from './without-pool.js'
 
 /** The types that Linux reports for tmpfs and ramfs. */

@@ -5,7 +5,8 @@
  * covers a first upgrade, an interrupted conversion, and a second upgrade after a rollback. A conversion never changes the LMDB file.
  */
 import { Engine, type EngineFiles, type EngineOptions, quarantineFiles, StoredState } from '@balsa/engine/internal'
-import { invariant, isDamage } from '@balsa/raft/internal'
+import { isDamage } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { DiskBackendOptions } from '../storage/disk-options.js'
 import { LmdbDirectory } from './lmdb/lmdb-directory.js'
 import { LmdbReader } from './lmdb/lmdb-reader.js'

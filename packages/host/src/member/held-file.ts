@@ -3,7 +3,8 @@
  * only what the kernel has cached, and they must not wait behind the application in the thread pool.
  */
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs'
-import { codeOf, type HeldFile } from '@balsa/raft/internal'
+import type { HeldFile } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 
 function orNull<Result>(call: () => Result): Result | null {
   try {

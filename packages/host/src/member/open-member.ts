@@ -3,7 +3,6 @@ import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
 import {
-  codeOf,
   isSingleNodeDirectory,
   Lifecycle,
   type LifecycleOptions,
@@ -11,6 +10,7 @@ import {
   type RunContext,
   type StorageHealth,
 } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 import { type DataDirectory, type LockedDirectory, lockDataDirectory } from '../fs/data-directory.js'
 import { type DirectoryWait, whenUnlocked } from '../fs/directory-wait.js'
 import { refuseBuildOutput } from '../fs/build-output.js'

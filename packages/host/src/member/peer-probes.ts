@@ -12,7 +12,8 @@
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId } from '@balsa/raft'
-import { type ClusterView, codeOf, fromPublicId, type ListedMember, messageOf, type PeerState } from '@balsa/raft/internal'
+import { type ClusterView, fromPublicId, type ListedMember, type PeerState } from '@balsa/raft/internal'
+import { codeOf, messageOf } from '@balsa/util/internal'
 import type { Listener } from '../net/address.js'
 import type { PeerPort } from '../net/peer-port.js'
 import { listenAt } from '../net/sockets.js'

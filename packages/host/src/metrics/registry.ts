@@ -2,7 +2,7 @@
  * A metrics registry that renders the Prometheus text format 0.0.4. Every label value is declared with its metric, so client input can
  * never become a label, and the number of series is known in advance.
  */
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 
 export type LabelSets = Readonly<Record<string, readonly string[]>>
 type LabelValues<L extends LabelSets> = { readonly [Name in keyof L]: L[Name][number] }

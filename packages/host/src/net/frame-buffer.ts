@@ -1,4 +1,4 @@
-import { ByteWriter } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 
 /** One frame buffer for all peer connections. Sharing is safe because the frames of a write are encoded synchronously. */
 export const writer: ByteWriter = new ByteWriter()

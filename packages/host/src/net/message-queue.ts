@@ -1,4 +1,5 @@
-import { Fifo, FRAME_HEADER_BYTES } from '@balsa/raft/internal'
+import { FRAME_HEADER_BYTES } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 
 /** The bytes that framing adds to a message: the header and a type byte. */
 export const FRAME_OVERHEAD_BYTES = FRAME_HEADER_BYTES + 1

@@ -10,7 +10,7 @@
 import { createServer as createHttpServer, get, type IncomingMessage } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import type { Clock } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { readText } from '../fs/text-input.js'
 import { formatAddress, isLocalListener, type Listener, parseAddress } from './address.js'
 import { DEFAULT_LIMITS } from './peer-context.js'

@@ -1,6 +1,6 @@
 /** Support for Node's permission model (`--permission`). A denial becomes a CONFIG error that names the missing flag. */
 import { BalsaError } from '@balsa/raft'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 
 const FLAGS: Readonly<Record<string, string>> = {
   FileSystemRead: '--allow-fs-read',

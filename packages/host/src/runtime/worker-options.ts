@@ -1,6 +1,6 @@
 import { realpathSync } from 'node:fs'
 import type { WorkerOptions } from 'node:worker_threads'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 import { isRestricted } from './permissions.js'
 
 /** Matches the flags that load Yarn's Plug'n'Play hooks, without which a worker cannot load any package. */

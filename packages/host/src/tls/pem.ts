@@ -1,7 +1,7 @@
 /** Reads PEM as users save it. OpenSSL silently skips blocks that it cannot parse, so it is given only checked, normalized text. */
 import { X509Certificate } from 'node:crypto'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import * as withoutPool from '../fs/without-pool.js'
 
 export type ReadFile = (file: string) => Promise<Buffer>

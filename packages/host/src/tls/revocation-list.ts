@@ -1,7 +1,7 @@
 /** Certificate revocation lists (RFC 5280, section 5.1) of any length. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { DER, derContent, type DerElement, derElements, derSequence } from './der.js'
 import { decodePem, type ReadFile, readTlsFile } from './pem.js'
 

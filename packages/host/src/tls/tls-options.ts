@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { checkServerIdentity, createSecureContext, type PeerCertificate } from 'node:tls'
 import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { allowsPurpose, coversHost } from './certificate-rules.js'
 import { normalizePem, pemFault } from './pem.js'
 

@@ -9,7 +9,7 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import type { Clock } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { PeerSockets } from '../net/peer-sockets.js'
 import { socketFailure } from '../net/socket-failure.js'
 import { type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'

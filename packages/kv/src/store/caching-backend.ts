@@ -1,5 +1,5 @@
 import { type GetsAnswer, type GetsOutcome, withValue } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { LocalBackend, type LocalChannel, type LocalMember, type LocalPorts } from './local-backend.js'
 import { type CachedGet, ValueCache } from './value-cache.js'
 

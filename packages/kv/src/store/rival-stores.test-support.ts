@@ -1,5 +1,5 @@
 import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
 import { MAX_CLUSTER_VERSION } from '../../../machine/src/model/cluster-version.js'
 import { encodeCommand } from '../../../machine/src/model/command.js'

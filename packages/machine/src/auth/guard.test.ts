@@ -1,5 +1,5 @@
 import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
-import { ByteWriter } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it, vi } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { type Command, encodeCommand } from '../model/command.js'

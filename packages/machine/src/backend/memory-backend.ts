@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import {
   perTable,
   type CountedKeys,

@@ -1,4 +1,4 @@
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { childIndex, find, type Leaf, leafOf, lowerBound, type Branch, type Node, walkDown, walkUp } from './ordered-map-node.js'
 
 /**

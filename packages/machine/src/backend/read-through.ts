@@ -1,4 +1,4 @@
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import {
   type BackendSnapshot,
   type CountedKeys,

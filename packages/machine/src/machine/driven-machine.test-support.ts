@@ -1,5 +1,5 @@
 import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { type Command, encodeCommand, type EpochCommand } from '../model/command.js'
 import type { CommandResult } from '../model/result.js'

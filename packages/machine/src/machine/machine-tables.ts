@@ -10,7 +10,7 @@
  * they do not match the keys. A memory backend omits them.
  */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter, messageOf } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, messageOf } from '@balsa/util/internal'
 import { allOf } from '../backend/all-of.js'
 import type { BackendReplacement, TableReader, WriteBatch } from '../backend/backend.js'
 import { keyFromString, keyToString } from '../backend/byte-string.js'

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, invariant } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, invariant } from '@balsa/util/internal'
 import { expect, it } from 'vitest'
 import { keyFromString as bytes } from '../backend/byte-string.js'
 import { decodeCommand, encodeCommand, type PutSeriesCommand, putsOf } from '../model/command.js'

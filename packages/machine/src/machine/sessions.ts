@@ -1,4 +1,4 @@
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { WriteStamp } from '../model/command.js'
 import { hasRun, hasSucceeded } from '../model/dependencies.js'
 import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN_SESSION_TTL_MS } from '../model/limits.js'

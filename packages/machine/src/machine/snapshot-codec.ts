@@ -17,7 +17,7 @@
  * is complete and well formed.
  */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter, invariant } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, invariant } from '@balsa/util/internal'
 import { decodeAuth, encodeAuth, readAuth, writeAuth } from '../model/auth-codec.js'
 import { allOf } from '../backend/all-of.js'
 import {

@@ -1,5 +1,6 @@
 /** The header block of a state stream; snapshot-codec.ts has the format. */
-import { ByteReader, ByteWriter, hasRule } from '@balsa/raft/internal'
+import { hasRule } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
 import { decodeCluster, encodeCluster, INITIAL_CLUSTER } from '../mvcc/cluster-state.js'
 import { type Counters, decodeCounters, writeCounterBytes } from '../mvcc/counters.js'

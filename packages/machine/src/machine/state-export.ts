@@ -1,5 +1,5 @@
 /** Reads a state as a list of changes in revision order, the shape that `importState` takes and that etcd stores. */
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { readAuth } from '../model/auth-codec.js'
 import type { AuthState } from '../model/auth-state.js'
 import { allOf } from '../backend/all-of.js'

@@ -1,5 +1,5 @@
 import { ManualClock } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { keyFromString as bytes } from '../backend/byte-string.js'
 import type { AuthChange } from '../model/auth-state.js'

@@ -1,5 +1,5 @@
 /** Alarms are replicated state. An alarm that an operator raises lasts until it is cleared. */
-import { type ByteReader, type ByteWriter, everyOf } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, everyOf } from '@balsa/util/internal'
 import { readLease, unknownValue, writeLease } from './txn-codec.js'
 
 /**

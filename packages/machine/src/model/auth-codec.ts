@@ -6,7 +6,7 @@
  *     role    string name | varint permissions | per permission: u8 access | bytes key | bytes range end
  */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter, everyOf } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, everyOf } from '@balsa/util/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { KeyRange } from './key-range.js'
 import { ACCESSES, type AuthChange, type AuthState, NO_AUTH, type Permission, type Role, type User } from './auth-state.js'

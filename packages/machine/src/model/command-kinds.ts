@@ -5,7 +5,8 @@
  * A lease is 8 bytes, and a signed number is `u8 negative | varint magnitude`. command.ts writes what precedes the body.
  */
 import { BalsaError } from '@balsa/raft'
-import { type ByteReader, type ByteWriter, RULE_VERSIONS } from '@balsa/raft/internal'
+import { RULE_VERSIONS } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { readAlarm, writeAlarm } from './alarms.js'
 import { readAuthChange, writeAuthChange } from './auth-codec.js'
 import { mayJoinBatch } from './command-traits.js'

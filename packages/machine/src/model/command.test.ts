@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Command, decodeCommand, encodeCommand, refusalOf, type WriteStamp } from './command.js'

@@ -1,6 +1,6 @@
 /** The one rule for storing JSON, in values and in job payloads: what is accepted, and the type that a read returns. */
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 type Unchanged = string | number | boolean | null | readonly Unchanged[] | { readonly [key: string]: Unchanged | undefined }
 type Method = (...args: never[]) => unknown

@@ -11,7 +11,8 @@
  *     u8 ordered        follows the stamp in version 6
  *     the `dependent`   wrapper, in version 7: u8 flags (1 dependsOn, 2 follows) | [varint dependsOn] | [varint follows]. It implies ordered
  */
-import { type ByteReader, type ByteWriter, RULE_VERSIONS } from '@balsa/raft/internal'
+import { RULE_VERSIONS } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/util/internal'
 import type { WriteStamp } from './command-types.js'
 import { unknownValue } from './txn-codec.js'
 

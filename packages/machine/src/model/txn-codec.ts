@@ -14,7 +14,7 @@
  *     signed       u8 negative | varint magnitude
  */
 import { BalsaError } from '@balsa/raft'
-import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/util/internal'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { LARGE_TXN_OPERATIONS, MAX_TXN_DEPTH } from './limits.js'
 import { type Compare, COMPARE_RESULTS, type OperationOutcome, type Txn, type TxnOperation, type TxnOutcome } from './txn.js'

@@ -1,5 +1,5 @@
 import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
-import { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { type Command, encodeCommand } from '../model/command.js'

@@ -1,4 +1,4 @@
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import type { OutlineReader } from '../backend/sharing-batch.js'

@@ -1,4 +1,4 @@
-import { ByteReader } from '@balsa/raft/internal'
+import { ByteReader } from '@balsa/util/internal'
 import type { Table } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { MAX_KEY_BYTES } from '../model/limits.js'

@@ -8,7 +8,8 @@
  *     after the first `clock` command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
  */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter, hasRule } from '@balsa/raft/internal'
+import { hasRule } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { MIN_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'

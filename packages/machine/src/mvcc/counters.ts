@@ -1,6 +1,6 @@
 /** The store's revision, sizes and flags. They are kept in the `meta` table, so that they change atomically with the data. */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString, keyToString } from '../backend/byte-string.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'

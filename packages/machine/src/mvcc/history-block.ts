@@ -6,7 +6,7 @@
  *     flags    1 deletion, 2 the superseded record follows, 4 indexed in `past`, 8 indexed in `chains`,
  *              16 the superseded record was compacted, 32 the deleted key had a TTL that had not run out (from cluster version 5)
  */
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { revisionOf } from './table-keys.js'
 

@@ -1,5 +1,5 @@
 import { BalsaError, SeededRandom } from '@balsa/raft'
-import { ByteReader } from '@balsa/raft/internal'
+import { ByteReader } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { checkBlock, EventFinder, HistoryEnd, walkHistory } from './history.js'

@@ -6,7 +6,7 @@
  *
  * A block ends before the event that would make it too long. Block boundaries depend only on the events, so all members agree on them.
  */
-import { type ByteReader, varintLength } from '@balsa/raft/internal'
+import { type ByteReader, varintLength } from '@balsa/util/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { isSharing } from '../backend/sharing-batch.js'

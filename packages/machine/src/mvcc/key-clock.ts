@@ -11,7 +11,7 @@
  *
  *     varint epoch number | signed offsetMs | varint shiftMs | varint downtimeMs | signed peakOffsetMs
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { readSigned, writeSigned } from '../model/txn-codec.js'
 
 export interface KeyClock {

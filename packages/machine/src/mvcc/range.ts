@@ -1,4 +1,4 @@
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
 import { ENTRY_HEAP_BYTES, SEEN_KEY_BYTES } from '../model/limits.js'
 import type { Expiry } from './expiry.js'

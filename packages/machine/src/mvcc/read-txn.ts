@@ -1,5 +1,5 @@
 /** Read-only transactions, which run on one state without going through the log. */
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { RefusalCode } from '../model/result.js'
 import type { Counters } from './counters.js'
 import { choosePath, type Path, revisionRefusal } from './execute-txn.js'

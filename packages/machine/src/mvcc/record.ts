@@ -10,7 +10,7 @@
  * revision. From cluster version 8, a put that keeps the value counts as an append of nothing.
  */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, varintLength } from '@balsa/raft/internal'
+import { ByteReader, varintLength } from '@balsa/util/internal'
 import type { TableEntry, WriteBatch } from '../backend/backend.js'
 import type { HeadBuffer } from '../backend/sharing-batch.js'
 import type { KeyRecord } from '../model/key-record.js'

@@ -4,7 +4,7 @@
  *
  *     varint spans | per span, oldest first: varint fromRevision | varint untilMs, each minus that of the previous span
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/util/internal'
 
 /** The revisions from `fromRevision` up to the start of the next span were written before `untilMs`. */
 export interface AgeSpan {

@@ -1,4 +1,5 @@
-import { hasRule, invariant } from '@balsa/raft/internal'
+import { hasRule } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
 import { isSharing } from '../backend/sharing-batch.js'

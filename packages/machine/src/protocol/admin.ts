@@ -23,7 +23,7 @@
  * A row that is not healthy, has heardMsAgo 0 and is not probed means a stalled disk.
  */
 import { asMemberId, type Member, type MembershipChange } from '@balsa/raft'
-import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/util/internal'
 import type { HashMark } from '../machine/hash-marks.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
 

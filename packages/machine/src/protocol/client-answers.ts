@@ -1,6 +1,6 @@
 /** Adapts client queries to the state machine and its responses back, for both network and embedded clients. */
 import { BalsaError } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { KvAnswer, KvQuery, TxnReading } from '../model/kv-queries.js'
 import { MAX_TXN_ANSWER_BYTES } from '../model/limits.js'
 import type { TxnOutcome } from '../model/txn.js'

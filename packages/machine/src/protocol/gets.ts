@@ -6,7 +6,7 @@
  *              each: u8 0 unchanged, 1 skipped, 2 absent, or 3 | record (txn-codec.ts) | bytes value | time
  *     time     varint: 0 for never, else liveUntilMs + 1
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { keyToString } from '../backend/byte-string.js'
 import type { BatchedGet, GetsAnswer, GetsOutcome, GetsQuery } from '../model/kv-queries.js'
 import { MAX_BATCHED_GETS } from '../model/limits.js'

@@ -1,5 +1,6 @@
 import { BalsaError, ERROR_FAMILIES, type ErrorCode } from '@balsa/raft'
-import { ByteWriter, FrameDecoder } from '@balsa/raft/internal'
+import { FrameDecoder } from '@balsa/raft/internal'
+import { ByteWriter } from '@balsa/util/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { keyToString } from '../backend/byte-string.js'

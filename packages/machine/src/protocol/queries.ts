@@ -13,7 +13,7 @@
  *              u8 4 txn    | varint revision | u8 refusal | when none: outcome (txn-codec.ts)
  *              u8 5 leaseTimes | varint revision | varint count, each varint (0 for a missing lease, else remainingMs + 1)
  */
-import { type ByteReader, type ByteWriter, type CodeIn } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter, CodeIn } from '@balsa/util/internal'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import type {
   GetsAnswer,

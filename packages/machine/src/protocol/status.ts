@@ -1,4 +1,4 @@
-import { type ByteReader, type ByteWriter, everyOf } from '@balsa/raft/internal'
+import { type ByteReader, type ByteWriter, everyOf } from '@balsa/util/internal'
 import { type MembershipRole, readMembershipRole, writeMembershipRole } from './admin.js'
 
 /** A member's current Raft role. */

@@ -9,7 +9,7 @@
  * more. An event larger than the remaining credit is still sent. A frame without events reports only the position: the watch is alive and
  * has missed nothing.
  */
-import type { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/util/internal'
 import type { KeyRecord, StoreEvent } from '../model/key-record.js'
 import { readRecord, withValue, writeRecord } from '../model/txn-codec.js'
 import type { WatchRequest } from '../watch/types.js'

@@ -1,5 +1,5 @@
 import type { Clock } from '@balsa/raft'
-import { Fifo } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 
 /** A clock, with the two event-loop hooks that a real host can add. Simulated clocks need neither. */
 export interface SchedulerClock extends Pick<Clock, 'now' | 'defer'> {

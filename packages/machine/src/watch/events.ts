@@ -1,4 +1,4 @@
-import { Fifo } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 import { STEP_BYTES, type VersionReader } from '../mvcc/reader.js'
 import type { KeyValueRecord, StoreEvent } from '../model/key-record.js'
 import { walkHistory } from '../mvcc/history.js'

@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { TableReader } from '../backend/backend.js'
 import { boundsOf } from '../model/key-range.js'
 import { STEP_BYTES, VersionReader } from '../mvcc/reader.js'

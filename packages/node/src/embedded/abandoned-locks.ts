@@ -8,7 +8,7 @@
 import { rmSync, statSync, utimesSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isLockLease } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { Member } from '@balsa/server'
 import { type LedgerFile, listLedgers, TOUCH_INTERVAL_MS } from './lock-ledger.js'
 

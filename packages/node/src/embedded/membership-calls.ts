@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { formatAddress, parseAddress } from '@balsa/host/internal'
 import type { MemberDetail } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
-import { checkOptions, type OptionKind } from '@balsa/raft/internal'
+import { checkOptions, type OptionKind } from '@balsa/util/internal'
 import type { ManagementOptions, MembershipCalls } from './management-types.js'
 import type { MembershipCall, MembershipRequest } from './membership-requests.js'
 

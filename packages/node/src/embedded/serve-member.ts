@@ -1,5 +1,6 @@
 import type { MessagePort } from 'node:worker_threads'
-import { invariant, type Logger } from '@balsa/raft/internal'
+import type { Logger } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { Member } from '@balsa/server'
 import { manage } from './management.js'
 import { type HostedMember, hostMember } from './shared/member-host.js'

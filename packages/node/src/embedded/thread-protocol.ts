@@ -1,7 +1,8 @@
 /** The control messages between an application and its member's thread. Store calls use the native protocol on a separate port. */
 import type { MessagePort } from 'node:worker_threads'
 import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { type Connection, type ConnectionHandlers, type Logger, messageOf } from '@balsa/raft/internal'
+import type { Connection, ConnectionHandlers, Logger } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { ManagementRequest } from './management.js'
 import type { StoreSettings } from './store-options.js'
 

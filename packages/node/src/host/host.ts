@@ -1,6 +1,6 @@
 import { bindContext, boundLogger, guardMethods, outsideContext } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
-import { checkOptions, type OptionKinds } from '@balsa/raft/internal'
+import { checkOptions, type OptionKinds } from '@balsa/util/internal'
 import { type Cluster, configError, readClusterOptions } from '../cluster-options.js'
 import { REPLICA_OPTIONS } from '../node-replica.js'
 import { checkOperatingOptions } from '../replica/operating-options.js'

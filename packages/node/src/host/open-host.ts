@@ -5,18 +5,8 @@
 import { NodeClock } from '@balsa/host'
 import { joinMetrics, type NodePorts, removeDirectory } from '@balsa/host/internal'
 import { BalsaError, type Replica } from '@balsa/raft'
-import {
-  checkOptions,
-  GroupHost,
-  GroupList,
-  HOST_TIMEOUTS,
-  invariant,
-  LIST_RESULTS,
-  type ListResult,
-  messageOf,
-  type OptionKind,
-  SharedLink,
-} from '@balsa/raft/internal'
+import { GroupHost, GroupList, HOST_TIMEOUTS, LIST_RESULTS, type ListResult, SharedLink } from '@balsa/raft/internal'
+import { checkOptions, invariant, messageOf, type OptionKind } from '@balsa/util/internal'
 import type { Cluster } from '../cluster-options.js'
 import { errorsAsWarnings } from '../embedded/opening.js'
 import { lateCode } from '../late-code.js'

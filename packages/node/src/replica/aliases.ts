@@ -1,6 +1,6 @@
 /** Lets `replicate` take the store's option names as well as those of `Replica`, on which it is built. */
 import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { checkOptions } from '@balsa/raft/internal'
+import { checkOptions } from '@balsa/util/internal'
 
 export interface Deadline {
   /** The time limit in ms, including retries. `timeoutMs` is an alias. */

@@ -9,7 +9,7 @@ import {
   type Replica,
   type ReplicaEventType,
 } from '@balsa/raft'
-import { checkOptions, nearest, type OptionKinds, optionsRefusal } from '@balsa/raft/internal'
+import { checkOptions, nearest, type OptionKinds, optionsRefusal } from '@balsa/util/internal'
 import type { ManagementOptions } from '../embedded/management-types.js'
 import { unknownMember } from '../embedded/membership-requests.js'
 import { aliased, withTimeout } from './aliases.js'

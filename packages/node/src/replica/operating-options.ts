@@ -1,7 +1,8 @@
 /** The options and calls for operating a member, which `replicate` and `Replica.open` share with `openStore`. */
 import { DEFAULT_LIMITS } from '@balsa/host/internal'
 import { BalsaError, type ReplicaOptions } from '@balsa/raft'
-import type { Logger, OptionKinds } from '@balsa/raft/internal'
+import type { Logger } from '@balsa/raft/internal'
+import type { OptionKinds } from '@balsa/util/internal'
 import { configError } from '../cluster-options.js'
 import type { MembershipCalls } from '../embedded/management-types.js'
 import { requireLogger, timingOf } from '../embedded/store-options.js'

@@ -10,7 +10,7 @@
  * Contents follow one another instead of nesting, so no depth overflows the stack, and both directions can pause after any value.
  */
 import type { ResultCodec } from '@balsa/raft'
-import { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { type Kind, kindOf, unserializable } from './kinds.js'
 
 /** The value tags. A tag's position is stored in the format, so only ever append to this list. */

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 
 /** The codes with which a file system, such as a network share, says that it cannot sync directories at all. */
 const UNSUPPORTED: readonly unknown[] = ['EINVAL', 'ENOTSUP', 'ENOSYS']

@@ -1,7 +1,7 @@
 import { openGuarded } from '@balsa/host/internal'
 import { DEFAULT_TXN_OPERATIONS, MAX_LEASE_TTL_MS, MAX_SESSION_TTL_MS } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { checkOptions } from '@balsa/raft/internal'
+import { checkOptions } from '@balsa/util/internal'
 import { ManagedStore } from '../embedded/managed-store.js'
 import { type OpenStoreOptions, requirePositiveLimits } from '../embedded/store-options.js'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'

@@ -1,6 +1,6 @@
 /** Carries out actions. A refused action is not recorded for replay, so it must throw before it changes anything. */
 import type { MembershipChange } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { memberOf, type SimMember } from '@balsa/sim/internal'
 import { type Action, describeGroup, LIMITS, MEMBER_ACTIONS, type MemberActionType, ActionRefusal } from '../actions.js'
 import type { Cluster } from './cluster.js'

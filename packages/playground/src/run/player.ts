@@ -1,5 +1,5 @@
 /** Executes the page's commands, one at a time, and responds to each with the frame to show. */
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { Settle } from '@balsa/sim/internal'
 import { LIMITS, ActionRefusal } from '../actions.js'
 import type { SharedLink } from '../link.js'

@@ -5,8 +5,8 @@
  *   | varint count, voters | varint count, votersOutgoing | varint count, learners (each a varint id)
  *   | varint count, joining: varint id, varint id that it replaces or 0 | varint count, witnesses | varint count, removed, ascending
  */
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { asMemberId, type Configuration, type Member, type MemberId } from './types.js'
-import { ByteReader, ByteWriter } from './bytes.js'
 import { CONFIGURATION_FORMAT as FORMAT } from './format-version.js'
 
 /** An id and three empty strings. */

@@ -1,5 +1,5 @@
 /** Distinguishes a newer release's data from corruption. Callers verify the checksum first, so a bit flip is not taken for a version. */
-import { BalsaError } from './errors.js'
+import { BalsaError } from '@balsa/util/internal'
 
 /** First byte of an encoded configuration. */
 export const CONFIGURATION_FORMAT = 2

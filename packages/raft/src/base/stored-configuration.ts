@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { decodeConfiguration } from './configuration-codec.js'
-import { BalsaError } from './errors.js'
 import { CONFIGURATION_FORMAT, newerVersion } from './format-version.js'
 import type { Configuration } from './types.js'
 

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../base/errors.js'
+import type { ErrorCode } from '@balsa/util/internal'
 import type { Configuration, Entry, EntryType, HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 import type { MembershipChange } from './membership-change.js'
 import type { Message } from './messages.js'

@@ -1,4 +1,4 @@
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import type { MemberId, Term } from '../base/types.js'
 import { asTerm } from '../base/types.js'
 import type { Role } from './effects.js'

@@ -1,4 +1,4 @@
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import type { Entry, LogIndex, Term } from '../base/types.js'
 import { asIndex } from '../base/types.js'
 import type { RecoveredState } from './effects.js'

@@ -1,4 +1,4 @@
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 
 /** The log passes its checksums but lacks records that it once had. Its term and vote cannot be trusted either. */
 export class LostLogError extends BalsaError {

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../base/errors.js'
+import type { ErrorCode } from '@balsa/util/internal'
 import { type Configuration, formatId, type Member, type MemberId } from '../base/types.js'
 import { isJoint } from './membership.js'
 

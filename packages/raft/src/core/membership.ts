@@ -1,4 +1,4 @@
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import type { Configuration, LogIndex, MemberId } from '../base/types.js'
 import { ZERO_INDEX } from '../base/types.js'
 

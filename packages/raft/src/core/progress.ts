@@ -1,4 +1,4 @@
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import type { LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
 import { asIndex, ZERO_INDEX } from '../base/types.js'
 import { AppendWindow } from './append-window.js'

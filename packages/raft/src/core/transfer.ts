@@ -1,4 +1,4 @@
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import type { MemberId } from '../base/types.js'
 import { retire } from './change.js'
 import { becomeCandidate, permitsTransfer } from './election.js'

@@ -1,4 +1,4 @@
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
 import { asIndex, EntryType } from '../base/types.js'
 import { allowanceMs, isReachable, type Progress, syncedIndexOf } from './progress.js'

@@ -5,7 +5,7 @@
  *
  * The receiver echoes marks. A mark counts all bytes before it, so lost messages and lost marks never shrink the window.
  */
-import { Fifo } from '../base/fifo.js'
+import { Fifo } from '@balsa/util/internal'
 import type { MemberId } from '../base/types.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import { encodeParcels, type Parcel, parcelBytes } from './link-messages.js'

@@ -1,5 +1,5 @@
 /** The calls of a host. Each records its change in the list of groups, and waits while the hosts carry it out (reconciler.ts). */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { formatId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'

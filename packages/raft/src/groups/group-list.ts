@@ -3,8 +3,7 @@
  *
  * Commands, results and the snapshot are JSON. Ids of groups and members are random, and never used again.
  */
-import { ByteWriter } from '../base/bytes.js'
-import { BalsaError, type ErrorCode, unreachable } from '../base/errors.js'
+import { BalsaError, ByteWriter, type ErrorCode, unreachable } from '@balsa/util/internal'
 import type { MemberId } from '../base/types.js'
 import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
 import type { ResultCodec } from '../replica/sessions/session-table.js'

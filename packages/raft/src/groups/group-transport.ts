@@ -1,5 +1,5 @@
 /** The transport of one member of a group, on its host's link. A member's address is the name of its host. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Member, MemberId } from '../base/types.js'
 import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/transport.js'
 import { type Parcel, ParcelKind } from './link-messages.js'

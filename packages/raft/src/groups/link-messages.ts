@@ -7,7 +7,7 @@
  *
  * Numbers are varints. `to` and `from` are members of one group: a member's id is unique among all groups.
  */
-import { ByteReader, ByteWriter } from '../base/bytes.js'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { asMemberId, type MemberId } from '../base/types.js'
 import { LANES, type Lane } from '../ports/transport.js'
 

@@ -1,5 +1,5 @@
 /** One member of a group on this host, from its opening until it has stopped. */
-import { BalsaError, messageOf } from '../base/errors.js'
+import { BalsaError, messageOf } from '@balsa/util/internal'
 import type { MemberId } from '../base/types.js'
 import { StopSignal } from '../member/lifecycle.js'
 import type { CloseOptions, Replica } from '../replica/replica.js'

@@ -1,6 +1,5 @@
 /** What an entry point gives to a host. */
-import type { AbortSignalLike } from '../base/abort-listeners.js'
-import type { BalsaError } from '../base/errors.js'
+import type { AbortSignalLike, BalsaError } from '@balsa/util/internal'
 import type { MemberLogger, MemberPorts, ReplicaSettings } from '../member/options.js'
 import type { CloseOptions, Replica } from '../replica/replica.js'
 import type { TICKS } from '../replica/scheduling/driver-timers.js'

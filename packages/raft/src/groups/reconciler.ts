@@ -8,7 +8,7 @@
  *   staged, not by this run -> abandon it
  *   retired                 -> close it, delete the directory, and have the list forget it
  */
-import { BalsaError, messageOf } from '../base/errors.js'
+import { BalsaError, messageOf } from '@balsa/util/internal'
 import { asMemberId, type MemberId } from '../base/types.js'
 import { drawId } from '../member/draw-id.js'
 import type { Timer } from '../ports/clock.js'

@@ -1,5 +1,5 @@
 /** Lists the log's records, for diagnosis and tests. It changes nothing, and reports where a file becomes unreadable. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
 import { crc32 as plainCrc32 } from './crc32.js'

@@ -1,5 +1,5 @@
 /** A contiguous cache of the newest log entries. It holds references to the core's payloads, not copies. */
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import type { Entry } from '../base/types.js'
 
 /** Dropped entries are removed from the array in groups, because each shift takes time proportional to its length. */

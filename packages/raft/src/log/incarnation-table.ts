@@ -7,7 +7,7 @@
  *
  * The file is replaced atomically. Rows with another cluster id, left by forcing a new cluster, are ignored.
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
 import { asMemberId, type MemberId } from '../base/types.js'

@@ -1,9 +1,9 @@
 /** A file system that reports a full disk only at the sync, as NFS does. */
+import { BalsaError } from '@balsa/util/internal'
 import { expect, it } from 'vitest'
 import { logSpaceOf } from '../space/space.test-support.js'
 import { resizeReserve } from '../space/disk-reserve.js'
 import { LOG_SPACE } from '../space/space-keeper.js'
-import { BalsaError } from '../base/errors.js'
 import { ManualClock } from '../testing/memory/manual-clock.js'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { SeededRandom } from '../testing/memory/seeded-random.js'

@@ -1,5 +1,5 @@
 /** The log's logical state in memory: bounds, terms, hard state and the latest entries. position-index.ts has the file positions. */
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import { asIndex, type Entry, type HardState, type LogIndex, type Term } from '../base/types.js'
 import { EntryCache } from './entry-cache.js'
 import type { LogHead } from './record.js'

@@ -31,7 +31,7 @@
  * empty log, with the initial configuration), 2 continued (the log continues after lastIndex), 3 installed (a snapshot replaced the
  * log; nothing before counts). The configuration is the one below everything in the log: the snapshot's or the initial one.
  */
-import { BalsaError, invariant } from '../base/errors.js'
+import { BalsaError, invariant } from '@balsa/util/internal'
 import type { Crc32 } from '../ports/checksum.js'
 import { checksumForLog, joinChecksums, LONG_COMMAND_BYTES } from './command-checksum.js'
 import {

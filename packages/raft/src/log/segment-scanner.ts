@@ -1,5 +1,5 @@
 /** Walks through the batches of one segment file, one batch in memory at a time. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle } from '../ports/file-system.js'
 import { newerVersion } from '../base/format-version.js'

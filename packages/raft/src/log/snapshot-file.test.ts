@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../base/errors.js'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import type { SnapshotMeta } from '../base/types.js'
 import { crc32 } from './crc32.js'

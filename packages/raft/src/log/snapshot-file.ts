@@ -27,7 +27,7 @@
  * The checksum of SnapshotMeta is the CRC-32 of the whole file: of the footer, continued from bodyCrc. So it is known from header and
  * footer alone, and a damaged middle shows when the chunks are read.
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle } from '../ports/file-system.js'
 import { asIndex, asTerm, formatId, type SnapshotMeta } from '../base/types.js'

@@ -2,7 +2,7 @@
  * Preallocates segment files, named `spare-<number>.tmp`. Overwriting zeros or an old segment makes an fsync about twice as fast as growing
  * the file (measured on ext4).
  */
-import { BalsaError, messageOf } from '../base/errors.js'
+import { BalsaError, messageOf } from '@balsa/util/internal'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { diskFullBehind, isDiskFull } from '../space/disk-space.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'

@@ -1,4 +1,5 @@
 /** Read-only inspection of a stopped member's data directory. */
+import { BalsaError } from '@balsa/util/internal'
 import { isStateless, isWitness } from '../core/witness.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
@@ -12,7 +13,6 @@ import {
   ZERO_INDEX,
   ZERO_TERM,
 } from '../base/types.js'
-import { BalsaError } from '../base/errors.js'
 import { homeOf, readIdentity, type StoredIdentity } from './identity-file.js'
 import { type RecoveredLog, recoverLog } from './recovery.js'
 import { findNewestSnapshot } from './snapshot-store.js'

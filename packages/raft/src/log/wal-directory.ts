@@ -7,7 +7,7 @@
  * A log is always created in the data directory and then moved, so new, restored and existing members share one code path. A move claims
  * the directory, copies the segments, records the path and removes the originals. Nothing is appended until then, so it can be repeated.
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { FileSystem } from '../ports/file-system.js'
 import { formatId } from '../base/types.js'
 import { withFile } from '../ports/with-file.js'

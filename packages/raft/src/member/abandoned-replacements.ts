@@ -2,7 +2,7 @@
  * Drops a replacement that was given up. A member starts without its volume, is stopped while it copies the data, and returns with the
  * volume. The learner that was to take its place would otherwise stay forever, and keep the cluster version from rising.
  */
-import { messageOf } from '../base/errors.js'
+import { messageOf } from '@balsa/util/internal'
 import { type Configuration, formatId, type MemberId } from '../base/types.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import { TIMEOUTS } from '../core/timers.js'

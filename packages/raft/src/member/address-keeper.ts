@@ -1,6 +1,6 @@
 /** Updates this member's entry in the configuration after it restarts at another address, or if it was added without a name. */
+import { messageOf } from '@balsa/util/internal'
 import type { MembershipChange } from '../core/membership-change.js'
-import { messageOf } from '../base/errors.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { ReplicaStatus } from '../replica/replica.js'
 import type { Member, MemberId } from '../base/types.js'

@@ -1,5 +1,5 @@
 /** The errors with which a cluster refuses a member. No hint advises deleting a directory: it may hold the only copy of a write. */
-import { BalsaError, DAMAGE_HINT } from '../base/errors.js'
+import { BalsaError, DAMAGE_HINT } from '@balsa/util/internal'
 import { formatId, type MemberId } from '../base/types.js'
 import type { StateKind } from './directory-kind.js'
 

@@ -1,5 +1,5 @@
 /** Decides from the responses of its peers whether a member without data bootstraps a cluster, joins one, waits or gives up. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { formatId, type Identity, type Member, type MemberId } from '../base/types.js'
 import { diskReplaced, removed } from './advice.js'
 import { areOtherTokens, type ClusterView, describePeer, entryOf, type ListedMember, type PeerState } from './cluster-view.js'

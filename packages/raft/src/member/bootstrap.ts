@@ -3,7 +3,7 @@
  * other, the peers are probed first. Nothing is written before the decision, so wrong options can simply be corrected. The caller
  * holds the directory's lock.
  */
-import { BalsaError, invariant } from '../base/errors.js'
+import { BalsaError, invariant } from '@balsa/util/internal'
 import { dumpLog } from '../log/dump-log.js'
 import { DEFAULT_SEGMENT_BYTES, createLog } from '../log/durable-storage.js'
 import { findIdentity, homeOf, makeHome, type StoredIdentity, writeIdentity } from '../log/identity-file.js'

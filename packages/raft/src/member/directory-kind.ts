@@ -6,7 +6,7 @@
  * Releases up to 0.2.0 neither write nor read it. If it is missing, corrupt or of another incarnation, the kind is recognized from the
  * snapshot or the first command in the log. A signature of a released format never changes.
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { dumpLog } from '../log/dump-log.js'
 import { findIdentity, homeOf, type StoredIdentity } from '../log/identity-file.js'
 import { readFile, replaceFile } from '../log/replace-file.js'

@@ -9,7 +9,7 @@
  *  2. If a directory is gone, the member stops. Its files may live on at another path, so a new directory would fork the log.
  *  3. Otherwise the files are rebuilt from what is still open. `onLost` must get the rest from the state in memory, or from the peers.
  */
-import { BalsaError, messageOf } from '../base/errors.js'
+import { BalsaError, messageOf } from '@balsa/util/internal'
 import { IDENTITY_NAME } from '../log/identity-file.js'
 import type { Timer } from '../ports/clock.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'

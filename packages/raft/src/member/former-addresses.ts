@@ -8,7 +8,7 @@
  * therefore recorded in the file `former-addresses`, one `<member id> <address>` per line, until the options name one of them again. An
  * empty member, which is about to receive that log, takes them from its peers.
  */
-import { invariant, messageOf } from '../base/errors.js'
+import { invariant, messageOf } from '@balsa/util/internal'
 import type { Member } from '../base/types.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
 import type { Obstacle } from './advice.js'

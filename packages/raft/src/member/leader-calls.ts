@@ -1,8 +1,8 @@
 /**
  * Forwards membership calls from any member to the leader, as JSON in peer calls. The store's service has its own path, with authorization.
  */
+import { BalsaError } from '@balsa/util/internal'
 import type { MembershipChange } from '../core/membership-change.js'
-import { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { CallOptions } from '../replica/calls/calls.js'
 import { malformedChanges, type MembershipChanged } from '../replica/calls/changes.js'

@@ -8,8 +8,7 @@
  * At most one run is open at a time, and a repair works only between two runs. A shortage of disk space or file descriptors makes file
  * operations wait. If a shortage still ends a run, the member reopens once it has passed.
  */
-import type { AbortSignalLike } from '../base/abort-listeners.js'
-import { BalsaError, invariant, messageOf } from '../base/errors.js'
+import { type AbortSignalLike, BalsaError, invariant, messageOf } from '@balsa/util/internal'
 import { isOutOfDescriptors } from '../space/disk-space.js'
 import { isDamage } from '../repair/files.js'
 import { SelfRepair } from '../repair/self-repair.js'

@@ -1,5 +1,5 @@
 /** What a running member does when another program has destroyed the bytes of one of its files. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { DurableStorage } from '../log/durable-storage.js'
 import { isSegmentName } from '../log/segment.js'
 import { isInstalledName } from '../log/snapshot-store.js'

@@ -1,4 +1,4 @@
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { MemberId } from '../base/types.js'
 import type { Storage } from '../log/storage.js'
 import { AppliedRecord, type AppliedRecordOptions } from '../replica/apply/applied-record.js'

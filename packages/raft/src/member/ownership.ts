@@ -1,5 +1,5 @@
 /** Decides, before the first write, whether a data directory belongs to the member that wants to open it. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { findIdentity, IDENTITY_NAME } from '../log/identity-file.js'
 import { checkIdentity } from '../log/recovery.js'
 import { type StoreOptions, surveyStore } from '../log/survey.js'

@@ -1,5 +1,5 @@
 /** The loop in which a starting member waits: it probes its peers until a decision on their responses has held for long enough. */
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import type { Member } from '../base/types.js'
 import type { Clock } from '../ports/clock.js'
 import type { Decision, Peer } from './bootstrap-decision.js'

@@ -3,7 +3,7 @@
  *
  *   balsa.member.replace   the request is JSON, `{ name, address }`; the response is empty
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Member, MemberId } from '../base/types.js'
 import type { Clock } from '../ports/clock.js'
 import { TIMEOUTS } from '../core/timers.js'

@@ -3,7 +3,7 @@
  * another cluster (rivals.ts). While its member list names them, it serves again only once each has reported that it left that cluster.
  * A restart during a partition therefore does not bring the second cluster back.
  */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { readFile, replaceFile } from '../log/replace-file.js'
 import type { StoreOptions } from '../log/survey.js'
 import type { Identity } from '../base/types.js'

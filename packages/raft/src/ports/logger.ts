@@ -1,4 +1,4 @@
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 
 /** A structured logger, such as pino. Each method takes the fields first, then the message. */
 export interface Logger {

@@ -2,7 +2,7 @@
  * When an adapter of the FileSystem port retries an operation that failed with a transient error and changed nothing. Writes and fsyncs are
  * never retried: after a failed fsync the system may have dropped the data, and would report success the next time.
  */
-import { codeOf } from '../base/is-error.js'
+import { codeOf } from '@balsa/util/internal'
 
 export interface RetryPolicy {
   readonly codes: readonly string[]

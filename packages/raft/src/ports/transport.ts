@@ -1,4 +1,4 @@
-import type { BalsaError } from '../base/errors.js'
+import type { BalsaError } from '@balsa/util/internal'
 import type { Member, MemberId } from '../base/types.js'
 
 /**

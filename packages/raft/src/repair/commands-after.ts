@@ -1,4 +1,4 @@
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { AppliedCommand } from '../ports/state-machine.js'
 import { isDamage } from './files.js'
 import { readableTail } from './readable-tail.js'

@@ -1,5 +1,5 @@
 /** Reports whether self-repair could fix a stopped member, without changing any file. */
-import type { BalsaError } from '../base/errors.js'
+import type { BalsaError } from '@balsa/util/internal'
 import { LostLogError } from '../core/lost-log.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
 import { type StoreOptions, type StoreSurvey, surveyStore } from '../log/survey.js'

@@ -9,8 +9,8 @@
  *  - The member adopts a higher term of the sender first, so it follows no leader that was deposed before those entries were committed.
  *  - Nothing changes until the whole snapshot is durable. After a crash at any later step the member opens, or fetches again.
  */
+import { invariant } from '@balsa/util/internal'
 import { isStateless } from '../core/witness.js'
-import { invariant } from '../base/errors.js'
 import { DEFAULT_SEGMENT_BYTES } from '../log/durable-storage.js'
 import { type RecoveredLog, recoverLog } from '../log/recovery.js'
 import { SegmentWriter } from '../log/segment-writer.js'

@@ -1,5 +1,5 @@
 /** Locates the files that a repair works on, and quarantines corrupt ones. */
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { homeOf, readIdentity, type StoredIdentity } from '../log/identity-file.js'
 import type { StoreOptions } from '../log/survey.js'
 import { findLogDirectory } from '../log/wal-directory.js'

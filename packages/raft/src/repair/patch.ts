@@ -7,6 +7,7 @@
  *
  * A patch cannot restore a term or vote record, or a batch whose header and records are both destroyed.
  */
+import { invariant } from '@balsa/util/internal'
 import {
   BATCH_HEADER_BYTES,
   BatchEncoder,
@@ -21,7 +22,6 @@ import { segmentNameIn, segmentNumbers } from '../log/segment.js'
 import { type ScannedBatch, SegmentScanner } from '../log/segment-scanner.js'
 import { readStore } from '../log/survey.js'
 import type { Crc32 } from '../ports/checksum.js'
-import { invariant } from '../base/errors.js'
 import type { Entry } from '../base/types.js'
 import { type MemberFiles, nullIfDamaged, QUARANTINE_SUFFIX, removeQuarantined } from './files.js'
 import type { Fetch } from './messages.js'

@@ -5,11 +5,11 @@
  *
  * It is evidence, not a promise. A stale or missing row only weakens rollback detection, so an unreadable file counts as empty.
  */
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { LostLogError } from '../core/lost-log.js'
 import { viewOf } from '../log/record.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
 import { asMemberId, formatId, type MemberId } from '../base/types.js'
-import { ByteReader, ByteWriter } from '../base/bytes.js'
 import type { MemberFiles } from './files.js'
 import { type Position, readPosition, writePosition } from './messages.js'
 

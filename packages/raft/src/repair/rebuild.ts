@@ -1,5 +1,5 @@
 /** The two repairs that discard files: rebuilding the state from the local log, and starting over with an empty log. */
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import { DEFAULT_SEGMENT_BYTES, createLog } from '../log/durable-storage.js'
 import { type ResetPoint, writeIdentity } from '../log/identity-file.js'
 import { recoverLog } from '../log/recovery.js'

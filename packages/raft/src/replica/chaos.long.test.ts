@@ -3,8 +3,8 @@
  * must hold each acknowledged command once, in the same order. `REPLICA_SEED=<seed>` replays one seed, and `REPLICA_SEEDS=<count>` runs
  * more.
  */
+import type { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import type { BalsaError } from '../base/errors.js'
 import { crc32 } from '../log/crc32.js'
 import { DurableStorage } from '../log/durable-storage.js'
 import type { Storage } from '../log/storage.js'

@@ -1,7 +1,7 @@
 /** Tests whole replicas with the real core in virtual time: crashes, restarts, snapshots and slow components. */
+import type { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { holdSyncs } from 'virtual-cluster'
-import type { BalsaError } from '../base/errors.js'
 import { LOCAL_NAME } from '../log/snapshot-store.js'
 import { isRepairMessage } from '../repair/messages.js'
 import { asIndex } from '../base/types.js'

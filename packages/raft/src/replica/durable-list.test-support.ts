@@ -1,4 +1,4 @@
-import { BalsaError } from '../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { IncomingState, SharedState, StateTransfer } from '../ports/shared-state.js'
 import type { AppliedCommand, DurableState } from '../ports/state-machine.js'
 import { asIndex, type LogIndex } from '../base/types.js'

@@ -1,9 +1,8 @@
+import { type AbortSignalLike, type BalsaError, offAbort, onAbort } from '@balsa/util/internal'
 import type { Role } from '../core/effects.js'
-import type { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { AppliedCommand } from '../ports/state-machine.js'
 import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
-import { type AbortSignalLike, offAbort, onAbort } from '../base/abort-listeners.js'
 
 /** An event of a replica. A reader of `events()` that is too slow misses some. */
 export type ReplicaEvent =

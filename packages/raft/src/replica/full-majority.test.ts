@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { expect, it } from 'vitest'
-import { BalsaError } from '../base/errors.js'
 import { type TestMember, TestReplicas } from './replicas.test-support.js'
 
 /** The member's disk counts as full until the returned function is called. */

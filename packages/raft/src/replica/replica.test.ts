@@ -1,6 +1,6 @@
+import type { BalsaError } from '@balsa/util/internal'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { holdSyncs } from 'virtual-cluster'
-import type { BalsaError } from '../base/errors.js'
 import { asMemberId } from '../base/types.js'
 import type { ReplicaEvent } from './events.js'
 import { bytesOf } from './word-list.test-support.js'

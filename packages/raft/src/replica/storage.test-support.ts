@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import type { PersistEffect } from '../core/effects.js'
-import { BalsaError } from '../base/errors.js'
 import type { SnapshotDescription, SnapshotStore, Storage } from '../log/storage.js'
 import type { Clock } from '../ports/clock.js'
 import type { Entry, LogIndex, SnapshotMeta } from '../base/types.js'

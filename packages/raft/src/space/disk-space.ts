@@ -4,8 +4,7 @@
  * Safety: Raft assumes nothing about how long a write takes, and nothing is acknowledged before its sync. A write that failed with ENOSPC
  * is repeated whole at the same position. A failed sync is never repeated, because the kernel may have dropped the pages.
  */
-import { BalsaError } from '../base/errors.js'
-import { codeOf } from '../base/is-error.js'
+import { BalsaError, codeOf } from '@balsa/util/internal'
 import type { Clock } from '../ports/clock.js'
 
 const RETRY_MS = 250

@@ -5,7 +5,7 @@
  * LASTING_MS. The member's own growth lowers that at once, and another program only after LASTING_MS. A member that has just started has
  * no earlier samples, and believes the first one.
  */
-import { invariant } from '../base/errors.js'
+import { invariant } from '@balsa/util/internal'
 import { LASTING_MS } from '../ports/passing-errors.js'
 
 /** The thresholds, in MiB. */

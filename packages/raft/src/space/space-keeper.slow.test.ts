@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../base/errors.js'
 import { LASTING_MS } from '../ports/passing-errors.js'
 import { ManualClock } from '../testing/memory/manual-clock.js'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'

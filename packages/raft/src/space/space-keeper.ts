@@ -6,7 +6,7 @@
  *  - On a low disk the log shrinks, and a store holds a reserve file. A write that finds no space releases the reserve. Until the member
  *    has it back, it stays full and accepts only commands that free space.
  */
-import { BalsaError, invariant } from '../base/errors.js'
+import { BalsaError, invariant } from '@balsa/util/internal'
 import type { Clock, Timer } from '../ports/clock.js'
 import { LASTING_MS } from '../ports/passing-errors.js'
 import type { StateMachine } from '../ports/state-machine.js'

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
+import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { ByteWriter } from '../base/bytes.js'
 import { encodeFrame, encodeFrames, FrameDecoder, frameHead, writeFrame } from './frame.js'
 import { CLIENT_MAGIC, PEER_MAGIC } from './handshake.js'
 

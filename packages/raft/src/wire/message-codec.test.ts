@@ -1,10 +1,9 @@
 import fc from 'fast-check'
+import { BalsaError, ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import type { AppendEntries, Health, Message, MessageType } from '../core/messages.js'
-import { BalsaError } from '../base/errors.js'
 import { encodeConfiguration } from '../base/configuration-codec.js'
 import { asIndex, asMemberId, asTerm, type Configuration, type Entry, EntryType, foundingConfiguration } from '../base/types.js'
-import { ByteWriter } from '../base/bytes.js'
 import { decodeMessage, encodeMessage, laneOf, reuseMessage } from './message-codec.js'
 import { MEANING } from '../core/succession.js'
 

@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../base/errors.js'
 import { asIndex, asTerm } from '../base/types.js'
 import { decodeReplicaMessage, encodeReplicaMessage, type ReplicaMessage } from './replica-messages.js'
 

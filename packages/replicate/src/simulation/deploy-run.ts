@@ -3,7 +3,7 @@
  * commands and a restore from a backup. It lives here because the simulator's package cannot import this one. It is not bundled.
  */
 import { BalsaError, SeededRandom } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { type SeedReport, traceOf, Violation } from '@balsa/sim/internal'
 import type { Commands, Definition } from '../program.js'
 import { collect } from '../state/slices.js'

@@ -1,5 +1,5 @@
 import { type Guard, type Principal, type RefusalCode, refusalError } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { Caller, Endpoint } from './etcd/endpoint.js'
 import { etcdError, rethrow, statusOfError } from './etcd/errors.js'
 import type { Authenticator } from '../auth/authenticator.js'

@@ -2,7 +2,7 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { normalizePem, readPemFile, readTlsFile } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import type { Claim } from './tokens.js'
 
 export const JWT_ALGORITHMS = [

@@ -1,4 +1,4 @@
-import { parseDuration } from '@balsa/raft/internal'
+import { parseDuration } from '@balsa/util/internal'
 import { JWT_ALGORITHMS, type JwtSetting } from '../auth/jwt-tokens.js'
 import { configError, quoted, type Settings } from './settings.js'
 

@@ -11,7 +11,7 @@ import {
   preferredAddresses,
 } from '@balsa/host/internal'
 import type { MemberId } from '@balsa/raft'
-import { parseDuration } from '@balsa/raft/internal'
+import { parseDuration } from '@balsa/util/internal'
 import { configError, quoted, type Settings } from './settings.js'
 import { formatUrl, isSameAddress, isWildcard, parseUrl, readUrls, type Url } from './urls.js'
 

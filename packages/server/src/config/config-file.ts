@@ -1,6 +1,6 @@
 /** etcd's configuration file: YAML or JSON whose keys are flag names, with the TLS flags in two sections. */
 import { readTextFile } from '@balsa/host/internal'
-import { messageOf, nearest } from '@balsa/raft/internal'
+import { messageOf, nearest } from '@balsa/util/internal'
 import type * as Yaml from 'yaml'
 import { requireLibrary } from '../base/require-library.js'
 import { FLAG_NAMES, type FlagName, FLAGS, isFlagName } from './flags.js'

@@ -1,4 +1,4 @@
-import { nearest } from '@balsa/raft/internal'
+import { nearest } from '@balsa/util/internal'
 import { readConfigFile } from './config-file.js'
 import { environmentName, FLAG_NAMES, FLAGS, isFlagName } from './flags.js'
 import { foreignFlag, NEW_NAMES } from './foreign-flags.js'

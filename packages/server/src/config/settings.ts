@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import { invariant, parseDuration } from '@balsa/raft/internal'
+import { invariant, parseDuration } from '@balsa/util/internal'
 import { type FlagName, FLAGS } from './flags.js'
 
 /** One flag as the operator gave it. */

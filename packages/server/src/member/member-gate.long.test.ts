@@ -2,7 +2,7 @@
 import { Client } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom } from '@balsa/host'
 import { dialerFor } from '@balsa/host/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { expect, it, onTestFinished } from 'vitest'
 import { MemberCluster } from './member-cluster.test-support.js'
 import { Member } from './member.js'

@@ -11,7 +11,8 @@ import {
   watchExpiry,
 } from '@balsa/host/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
-import { errorFields, type Logger, messageOf } from '@balsa/raft/internal'
+import { errorFields, type Logger } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { type JwtTokens, openJwtTokens } from '../auth/jwt-tokens.js'
 import type { ServerConfig } from '../config/config.js'
 import type { TlsSetting } from '../config/tls-flags.js'

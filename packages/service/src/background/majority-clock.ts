@@ -4,7 +4,7 @@
  * The peer call "clock" has an empty request, and the response is a varint of Unix ms.
  */
 import type { Clock, MemberId, Replica } from '@balsa/raft'
-import { ByteReader, ByteWriter } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 
 const METHOD = 'clock'
 /** Once a majority has responded, the other voters are not awaited if they could change the result by at most this much. */

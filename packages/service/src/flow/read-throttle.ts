@@ -1,5 +1,5 @@
 import { type Scheduler, TURN_BYTES } from '@balsa/machine/internal'
-import { Fifo } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 
 /** Backlogged input is consumed in parts of this size, which hold a few hundred small requests. */
 const BACKLOG_PART_BYTES = 8 * 1024

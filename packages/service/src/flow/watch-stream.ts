@@ -12,7 +12,7 @@ import {
   type WatchRequest,
 } from '@balsa/machine/internal'
 import type { Clock, Timer } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 
 export class Watch {
   readonly id: bigint

@@ -8,7 +8,8 @@
  */
 import { type AdminRequest, decodeRequest, type Principal, type ServerResponse, writeRequest, writeResponse } from '@balsa/machine/internal'
 import { BalsaError, type Replica } from '@balsa/raft'
-import { ByteReader, ByteWriter, FRAME_HEADER_BYTES } from '@balsa/raft/internal'
+import { FRAME_HEADER_BYTES } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import type { RequestHandler } from '../native/handler.js'
 
 export const PEER_METHOD = 'service'

@@ -1,7 +1,7 @@
 import type { MemberStatus } from '@balsa/kv'
 import { type AnswerOf, type CommandResult, encodeCommand, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
 import { type AgedAnswer, asIndex, asTerm } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { ClientCommand, MemberStore, ReadOptions } from './member-store.js'
 
 /** A store without consensus: commands are applied at once. */

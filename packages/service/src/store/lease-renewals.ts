@@ -18,7 +18,8 @@ import {
   writeLease,
 } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, ByteWriter, hasRule, invariant, messageOf, termBound } from '@balsa/raft/internal'
+import { hasRule, termBound } from '@balsa/raft/internal'
+import { ByteReader, ByteWriter, invariant, messageOf } from '@balsa/util/internal'
 import { LeaseKeeper, type LeaseSettings, type LeaseTimes, type Renewal } from './lease-keeper.js'
 import type { StoreCallOptions, WriteOptions } from './member-store.js'
 import { RenewalBatches } from './renewal-batches.js'

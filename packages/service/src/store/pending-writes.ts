@@ -4,7 +4,7 @@
  */
 import { bytesEqual, type WriteStamp } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { invariant, NumberMap } from '@balsa/raft/internal'
+import { invariant, NumberMap } from '@balsa/util/internal'
 
 /** The minimum interval between scans for expired callers. A deadline may fire this much late. */
 const SCAN_INTERVAL_MS = 50

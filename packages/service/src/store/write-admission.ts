@@ -1,6 +1,6 @@
 import type { Command, CommandResult, KvStateMachine, WriteStamp } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Proposed, type Replica, type Timer } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { RoutedCallOptions } from './member-store.js'
 import { PendingWrites } from './pending-writes.js'
 

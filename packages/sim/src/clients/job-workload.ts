@@ -1,7 +1,7 @@
 import type { Job, Operation, Queue, Tick, Worker } from '@balsa/kv'
 import type { Calendar } from '@balsa/kv/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { violate } from '../invariants/violate.js'
 import type { SimStreams } from '../network/sim-streams.js'
 import { Violation } from '../world/violation.js'

@@ -2,7 +2,7 @@
 import type { Client } from '@balsa/client'
 import { CLIENT_NONCE_BYTES } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { recreate, type Recreation, takeImage } from '../faults/recreate.js'
 import { violate } from '../invariants/violate.js'
 import { converged } from '../swarm/convergence.js'

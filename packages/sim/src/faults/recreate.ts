@@ -1,6 +1,7 @@
 import { rebaseSnapshot } from '@balsa/machine/internal'
 import { crc32 } from '@balsa/raft'
-import { foundFromState, invariant } from '@balsa/raft/internal'
+import { foundFromState } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { DiskPort } from '../disk/disk-port.js'
 import type { KvMembers } from '../world/kv-members.js'
 import type { SimMember } from '../world/sim-member.js'

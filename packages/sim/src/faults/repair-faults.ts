@@ -1,5 +1,5 @@
 /** Corruption that self-repair must undo. The disk faults `bitFlip` and `lostFile` sometimes delegate to these faults. */
-import { ByteReader } from '@balsa/raft/internal'
+import { ByteReader } from '@balsa/util/internal'
 import type { SimFile } from '../disk/sim-file.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { Arena } from './fault.js'

@@ -7,7 +7,6 @@ import {
   GroupHost,
   GroupList,
   type GroupMemberPorts,
-  invariant,
   Lifecycle,
   LIST_RESULTS,
   type ListResult,
@@ -15,6 +14,7 @@ import {
   type MemberNetwork,
   SharedLink,
 } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { AnyReplica, Life, Service } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 import { wasInjected } from '../world/world.js'

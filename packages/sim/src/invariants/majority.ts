@@ -8,7 +8,7 @@
 import { Client } from '@balsa/client'
 import type { ClientOptions } from '@balsa/client/internal'
 import { BalsaError, type Configuration } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { bytesOf } from '../clients/direct-client.js'
 import { CONDITIONS, type ConditionName, noticedWithinMs, repeat, slownessOf } from '../faults/conditions.js'
 import { CRASH_LOOP_MS, LASTING_FAULTS, type LastingFaultName } from '../faults/lasting-faults.js'

@@ -1,6 +1,7 @@
 import { type ClientRequest, decodeRequest, type ServerResponse, writeRequest, writeResponse } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
-import { ByteWriter, FRAME_HEADER_BYTES, invariant } from '@balsa/raft/internal'
+import { FRAME_HEADER_BYTES } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/util/internal'
 import { MemberService, type RequestHandler, type ServiceOptions } from '@balsa/service/internal'
 import type { RpcServer } from './network.js'
 

@@ -3,13 +3,13 @@ import {
   type Entry,
   EntryType,
   type HardState,
-  invariant,
   type PersistEffect,
   type SnapshotDescription,
   type SnapshotStore,
   ZERO_INDEX,
   ZERO_TERM,
 } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 
 /** The size of an entry's record in the production log, without its payload. */
 const ENTRY_RECORD_BYTES = 41

@@ -1,5 +1,5 @@
 import type { StateMachine } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { SMALL_MIB } from '../invariants/disk-drills.js'
 import { CALM_NETWORK } from '../network/sim-network.js'

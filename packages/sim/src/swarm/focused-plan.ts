@@ -1,4 +1,5 @@
-import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS, invariant } from '@balsa/raft/internal'
+import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { SITUATIONS } from '../faults/lasting-faults.js'
 import { CALM_STREAMS } from '../network/sim-streams.js'
 import type { FaultName, FaultRates, Plan, Profile } from './plan.js'

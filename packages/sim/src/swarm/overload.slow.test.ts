@@ -1,5 +1,5 @@
 import { encodeCommand, KvStateMachine } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import type { AnyReplica } from '../world/sim-member.js'
 import { holdsWithin, outcomeWithin, Tracked } from '../world/waiting.js'

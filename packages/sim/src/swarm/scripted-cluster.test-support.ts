@@ -1,6 +1,6 @@
 /** A simulated cluster of bare replicas, and the steps from which the tests of leadership make their scripts. */
 import type { StateMachine } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { CALM_NETWORK, type Link } from '../network/sim-network.js'
 import type { AnyReplica, SimMember } from '../world/sim-member.js'
 import { holdsWithin, outcomeWithin } from '../world/waiting.js'

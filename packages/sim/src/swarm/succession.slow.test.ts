@@ -1,6 +1,6 @@
 /** Who leads when two things are wrong at once. Times are virtual. */
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { TransferCluster } from '../transfers/transfer-cluster.js'
 import { exactSettle } from '../world/exact-settle.js'

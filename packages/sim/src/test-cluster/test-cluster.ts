@@ -12,7 +12,8 @@ import {
   type SnapshotPolicy,
   type StateMachine,
 } from '@balsa/raft'
-import { checkOptions, copyOfCommand, messageOf, type OptionKinds } from '@balsa/raft/internal'
+import { copyOfCommand } from '@balsa/raft/internal'
+import { checkOptions, messageOf, type OptionKinds } from '@balsa/util/internal'
 import type { NetworkConditions } from '../network/sim-network.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { Trace } from '../world/trace.js'

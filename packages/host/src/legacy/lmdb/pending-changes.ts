@@ -13,7 +13,7 @@
  *     chunk    per change: u8 table | u8 kind: 0 put, 1 deletion, 2 removal of a long key's marker | bytes key | for a put: bytes value
  */
 import { type ByteString, keyToString, type Table, TABLES } from '@balsa/machine/internal'
-import { ByteReader } from '@balsa/raft/internal'
+import { ByteReader } from '@balsa/util/internal'
 import { crc32 } from '../../runtime/crc32.js'
 import { CHECKSUM_BYTES, checkedValue } from './checksum.js'
 import type { Tree } from './page-format.js'

@@ -1,5 +1,5 @@
 import { BalsaError, type FileHandle } from '@balsa/raft'
-import { codeOf, invariant } from '@balsa/raft/internal'
+import { codeOf, invariant } from '@balsa/util/internal'
 import { damageIn, newerFormat } from './lmdb-errors.js'
 import { META_BYTES, META_PAGES, type Meta, NodeKind, PAGE_HEAD, PageKind, RawPage, readMeta, u64, viewOf } from './page-format.js'
 

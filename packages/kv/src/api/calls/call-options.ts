@@ -1,5 +1,5 @@
 /** The options that each call accepts. Ignoring a misspelt option could turn a conditional write into an unconditional one. */
-import { checkOptions, type OptionKind, type OptionKinds } from '@balsa/raft/internal'
+import { checkOptions, type OptionKind, type OptionKinds } from '@balsa/util/internal'
 import type { CampaignOptions, LeadOptions, LockOptions } from '../../libraries/coordination/types.js'
 import type { GetManyOptions, IncrementOptions, PageOptions, UpdateOptions, WindowOptions } from '../store.js'
 import type {

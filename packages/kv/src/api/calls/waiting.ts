@@ -1,5 +1,5 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { offAbort, onAbort } from '@balsa/raft/internal'
+import { offAbort, onAbort } from '@balsa/util/internal'
 
 export interface WaitingLimits {
   readonly signal?: AbortSignal | undefined

@@ -1,6 +1,6 @@
 import { deliveredBytes, type StoreEvent, type WatchedEvents, type WatchRequest } from '@balsa/machine/internal'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { offAbort, onAbort } from '@balsa/raft/internal'
+import { offAbort, onAbort } from '@balsa/util/internal'
 import { KeyValue, type WatchEvent } from '../store-types.js'
 import { atCaller } from './at-caller.js'
 import type { StoreBackend, WatchAttempt } from './backend.js'

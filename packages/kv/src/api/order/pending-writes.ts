@@ -1,5 +1,5 @@
 /** The plain writes of a `CallOrder`, by the keys that they may change and by those that they read. */
-import { CallMap } from '@balsa/raft/internal'
+import { CallMap } from '@balsa/util/internal'
 import { type Footprint, revokedKeys, type Span } from './footprint.js'
 import { KeyIndex, latestOf, type Numbered } from './key-index.js'
 import type { Ticket } from './ticket.js'

@@ -1,4 +1,5 @@
-import { hasTimedOut, invariant, type Line, type PendingCall } from '@balsa/raft/internal'
+import { hasTimedOut, type Line, type PendingCall } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { ChainLink } from '../calls/chain-link.js'
 import type { Draft } from '../calls/draft.js'
 import type { Footprint, Span } from './footprint.js'

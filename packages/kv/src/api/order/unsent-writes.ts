@@ -5,7 +5,7 @@
  * behind it. The first write can be *set aside*, and then holds up only the writes that share a key or a synchronous run of code
  * with it: Cy's goes out, and Di's still waits.
  */
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { Footprint } from './footprint.js'
 import { countBefore, itemBefore, type Numbered, removeFrom } from './key-index.js'
 import { PendingWrites } from './pending-writes.js'

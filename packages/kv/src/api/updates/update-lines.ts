@@ -7,7 +7,8 @@
  */
 import { keyToString } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
-import { CallMap, invariant, runningUpdateFunction } from '@balsa/raft/internal'
+import { runningUpdateFunction } from '@balsa/raft/internal'
+import { CallMap, invariant } from '@balsa/util/internal'
 import type { CallOrder } from '../order/call-order.js'
 import type { Ticket } from '../order/ticket.js'
 import type { MultiStepEnvironment } from '../calls/budget.js'

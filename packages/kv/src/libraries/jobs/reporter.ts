@@ -1,4 +1,4 @@
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { isTransient } from './environment.js'
 import type { Listeners } from './options.js'
 import type { Job, JobInfo, JobPorts } from './types.js'

@@ -1,6 +1,6 @@
 import { MAX_LEASE_TTL_MS } from '@balsa/machine/internal'
 import { BalsaError, type Timer } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { invalid } from '../../api/calls/selection.js'
 import type { Condition, KeyValue, Operation } from '../../api/store-types.js'
 import { forLibrary } from '../../api/calls/watch-limit.js'

@@ -4,7 +4,7 @@
  *
  * A dead instance keeps its key until its lease ends. So the store's clock votes for instances that stay silent (see `confirmedMs`).
  */
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import type { ScheduleState } from './layout.js'
 import type { CronOptions } from './types.js'
 

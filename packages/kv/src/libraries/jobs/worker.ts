@@ -1,5 +1,5 @@
 import { BalsaError, type Timer } from '@balsa/raft'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { settledWithin } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/calls/budget.js'
 import type { Condition, Operation, OperationResult } from '../../api/store-types.js'

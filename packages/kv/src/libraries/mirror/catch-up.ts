@@ -5,7 +5,8 @@
  */
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { BalsaError, type Timer } from '@balsa/raft'
-import { hasRule, offAbort, onAbort } from '@balsa/raft/internal'
+import { hasRule } from '@balsa/raft/internal'
+import { offAbort, onAbort } from '@balsa/util/internal'
 import type { Selection } from '../../api/store-types.js'
 import type { Contents } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'

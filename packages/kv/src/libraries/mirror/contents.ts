@@ -1,7 +1,7 @@
 /** The keys of a mirror. Every change is synchronous, so a reader sees all of a transaction or none of it. */
 import { keyToString } from '@balsa/machine/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
-import { everyOf, invariant } from '@balsa/raft/internal'
+import { everyOf, invariant } from '@balsa/util/internal'
 import type { KeyValue } from '../../api/store-types.js'
 import type { KeyTtl, KeyTtls } from './key-ttls.js'
 import type { MirrorChange } from './types.js'

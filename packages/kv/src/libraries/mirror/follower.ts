@@ -1,7 +1,7 @@
 /** Keeps the contents of one mirror current: loads them, follows the watch, reloads after compaction, and measures their age. */
 import { isKeyLease, type KeyRange } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { toKeyRange } from '../../api/calls/selection.js'
 import type { WatchCall } from '../../api/calls/watch-call.js'
 import { Waiting } from '../../api/calls/waiting.js'

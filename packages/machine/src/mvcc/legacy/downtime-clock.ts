@@ -7,7 +7,8 @@
  * Key time never goes back, and only the first reading of an epoch moves it. A later reading means that the wall clock was set while the
  * leader's monotonic clock was running, so no time is missing.
  */
-import { type ByteReader, type ByteWriter, hasRule, RULE_VERSIONS } from '@balsa/raft/internal'
+import { hasRule, RULE_VERSIONS } from '@balsa/raft/internal'
+import type { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { readSigned, writeSigned } from '../../model/txn-codec.js'
 
 export interface DowntimeClock {

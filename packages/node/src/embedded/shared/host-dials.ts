@@ -6,7 +6,7 @@ import type { Socket } from 'node:net'
 // Not the globals, which a test's fake timers replace.
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SocketEntry, SocketsDirectory } from '@balsa/host/internal'
-import { codeOf } from '@balsa/raft/internal'
+import { codeOf } from '@balsa/util/internal'
 import { greet, type Greeting } from './handshake.js'
 import { isClaim, MEMBER_PREFIX, type OpenerRole } from './openings.js'
 

@@ -7,11 +7,11 @@
  *   u32 crc of the rest | u32 flags | u32 crc of the boot id | f64 incarnation | f64 index | f64 term | f64 the member's term then
  *   | f64 the log's last index at a clean stop, which shows whether an earlier release has run since
  */
+import { ByteWriter } from '@balsa/util/internal'
 import type { Crc32 } from '../../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../../ports/file-system.js'
 import { diskFullBehind, isDiskFull } from '../../space/disk-space.js'
 import { asIndex, asTerm, type LogIndex, type Term } from '../../base/types.js'
-import { ByteWriter } from '../../base/bytes.js'
 
 const NAME = 'applied'
 const BYTES = 52

@@ -1,5 +1,5 @@
+import { BalsaError, invariant } from '@balsa/util/internal'
 import type { Storage } from '../../log/storage.js'
-import { BalsaError, invariant } from '../../base/errors.js'
 import type { Clock } from '../../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../../ports/state-machine.js'
 import { requireSessionSupport } from '../sessions/session-machine.js'

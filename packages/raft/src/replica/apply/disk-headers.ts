@@ -2,7 +2,7 @@
  * A machine on disk stores only its own state. What the replica adds to it, the required version and the session table, is in the headers
  * of the replica's snapshots. A start that keeps the machine's files reads those headers, and replays the log up to the machine's index.
  */
-import { BalsaError, invariant } from '../../base/errors.js'
+import { BalsaError, invariant } from '@balsa/util/internal'
 import { asIndex, EntryType, type LogIndex } from '../../base/types.js'
 import type { Storage } from '../../log/storage.js'
 import type { StateMachine } from '../../ports/state-machine.js'

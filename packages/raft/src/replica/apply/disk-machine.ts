@@ -9,7 +9,7 @@
  * A reference lies below a command that the machine has flushed. An intact state is therefore ahead of it, and never restores it. The
  * headers already include that command.
  */
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { AppliedCommand, DiskStateMachine, DurableState, StateMachine } from '../../ports/state-machine.js'
 import { type LogIndex, ZERO_INDEX } from '../../base/types.js'
 import { machineFailure } from './machine-failure.js'

@@ -1,5 +1,5 @@
+import { invariant } from '@balsa/util/internal'
 import type { PersistEffect } from '../../core/effects.js'
-import { invariant } from '../../base/errors.js'
 import type { LogIndex } from '../../base/types.js'
 import { asIndex } from '../../base/types.js'
 

@@ -1,8 +1,8 @@
 /** Tests replicas with a durable state machine: restarts, compaction, state transfer, and a state that does not match its log. */
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { MemoryFileSystem } from '../../testing/memory/memory-file-system.js'
 import { SeededRandom } from '../../testing/memory/seeded-random.js'
-import { BalsaError } from '../../base/errors.js'
 import type { LogIndex, MemberId } from '../../base/types.js'
 import { DurableWordList, type StoredState } from '../durable-list.test-support.js'
 import type { TestMember } from '../replicas.test-support.js'

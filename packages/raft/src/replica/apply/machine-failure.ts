@@ -1,5 +1,5 @@
 /** Decides what an exception from the state machine means for its member. */
-import { BalsaError, messageOf } from '../../base/errors.js'
+import { BalsaError, messageOf } from '@balsa/util/internal'
 
 const DISK_CODES: ReadonlySet<string> = new Set(['CORRUPT', 'DISK_FULL', 'IO_ERROR', 'NEWER_VERSION'])
 

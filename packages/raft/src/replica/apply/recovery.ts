@@ -7,7 +7,7 @@
  *
  * A member that joins hides its state in the same way, because that state starts empty however long the cluster has had data.
  */
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Storage } from '../../log/storage.js'
 import type { Clock } from '../../ports/clock.js'
 import { asIndex, type Entry, EntryType, type LogIndex } from '../../base/types.js'

@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { SnapshotMeta } from '../../base/types.js'
 import type { Storage } from '../../log/storage.js'
 import type { StateMachine } from '../../ports/state-machine.js'

@@ -1,5 +1,5 @@
+import { type BalsaError, invariant } from '@balsa/util/internal'
 import { LostLogError } from '../../core/lost-log.js'
-import { type BalsaError, invariant } from '../../base/errors.js'
 import type { Storage } from '../../log/storage.js'
 import type { StateMachine } from '../../ports/state-machine.js'
 import { asIndex, EntryType } from '../../base/types.js'

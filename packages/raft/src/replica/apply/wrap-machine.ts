@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { StateMachine } from '../../ports/state-machine.js'
 import type { AnyReplicaOptions } from '../options.js'
 import { EXACTLY_ONCE_TAG } from '../sessions/session-format.js'

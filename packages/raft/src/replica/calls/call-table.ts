@@ -1,5 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
-import { NumberMap } from '../../base/number-map.js'
+import { BalsaError, NumberMap } from '@balsa/util/internal'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
 
 class TableCall<Value> implements Cancellable {

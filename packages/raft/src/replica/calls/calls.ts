@@ -1,6 +1,4 @@
-import { type AbortSignalLike, offAbort, onAbort } from '../../base/abort-listeners.js'
-import { BalsaError } from '../../base/errors.js'
-import { type OptionKinds, optionsRefusal } from '../../base/given-options.js'
+import { type AbortSignalLike, BalsaError, offAbort, onAbort, type OptionKinds, optionsRefusal } from '@balsa/util/internal'
 import type { Clock, Timer } from '../../ports/clock.js'
 import type { ReadOptions } from '../reads/read-options.js'
 

@@ -1,7 +1,6 @@
+import { BalsaError, type ErrorCode } from '@balsa/util/internal'
 import type { ChangeOutcome } from '../../core/effects.js'
 import type { MembershipChange } from '../../core/membership-change.js'
-import type { ErrorCode } from '../../base/errors.js'
-import { BalsaError } from '../../base/errors.js'
 import { MemberNames } from '../../base/member-names.js'
 import type { Configuration, LogIndex, Member } from '../../base/types.js'
 import { CallTable } from './call-table.js'

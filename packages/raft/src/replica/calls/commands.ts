@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Clock, Random } from '../../ports/clock.js'
 import type { StateMachine } from '../../ports/state-machine.js'
 import { copyOfCommand } from '../command-copies.js'

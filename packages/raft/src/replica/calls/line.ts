@@ -6,8 +6,7 @@
  * the call has left, but would fit for the newest call. Nothing is predicted from a call's place in the line, and calls that share a
  * deadline are never refused in favour of each other.
  */
-import { CallMap } from '../../base/call-map.js'
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError, CallMap } from '@balsa/util/internal'
 import type { Clock } from '../../ports/clock.js'
 import { Pace, type TimedCall } from './pace.js'
 import type { PendingCall } from './pending-call.js'

@@ -1,5 +1,5 @@
+import type { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import type { BalsaError } from '../../base/errors.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import type { CallOptions } from './calls.js'
 import { ProposalLine } from './proposal-line.js'

@@ -1,5 +1,5 @@
+import type { BalsaError } from '@balsa/util/internal'
 import { beforeEach, describe, expect, it } from 'vitest'
-import type { BalsaError } from '../../base/errors.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import { asIndex, asMemberId, asTerm } from '../../base/types.js'
 import { CallGuards } from './calls.js'

@@ -1,7 +1,5 @@
+import { BalsaError, type ErrorCode, invariant, NumberMap } from '@balsa/util/internal'
 import type { Proposal, ProposalOutcome } from '../../core/effects.js'
-import type { ErrorCode } from '../../base/errors.js'
-import { BalsaError, invariant } from '../../base/errors.js'
-import { NumberMap } from '../../base/number-map.js'
 import { diskFullRefusal } from '../../space/disk-space.js'
 import type { LogIndex, MemberId, Term } from '../../base/types.js'
 import { EntryType, formatId, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'

@@ -1,4 +1,4 @@
-import { BalsaError, type ErrorCode } from '../../base/errors.js'
+import { BalsaError, type ErrorCode } from '@balsa/util/internal'
 import type { Clock } from '../../ports/clock.js'
 import type { CallOptions } from './calls.js'
 

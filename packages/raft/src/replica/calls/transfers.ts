@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import type { TransferOutcome } from '../../core/effects.js'
-import { BalsaError } from '../../base/errors.js'
 import type { MemberId } from '../../base/types.js'
 import { CallTable } from './call-table.js'
 import type { CallGuards, CallOptions } from './calls.js'

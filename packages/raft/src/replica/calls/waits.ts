@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { describeId } from '../../base/member-names.js'
 import type { Clock } from '../../ports/clock.js'
 import { type CallOptions, type CancelReason, stopped } from './calls.js'

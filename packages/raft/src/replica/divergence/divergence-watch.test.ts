@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { asMemberId } from '../../base/types.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import { SeededRandom } from '../../testing/memory/seeded-random.js'

@@ -5,7 +5,7 @@
  * A member is wrong if a majority of the voters that hold data agree with each other and differ from it. Merely differing from most members
  * is not enough: if all states differed, every member would discard its own state.
  */
-import { BalsaError, invariant } from '../../base/errors.js'
+import { BalsaError, invariant } from '@balsa/util/internal'
 import { type Configuration, formatId, type MemberId } from '../../base/types.js'
 import type { Clock, Random, Timer } from '../../ports/clock.js'
 

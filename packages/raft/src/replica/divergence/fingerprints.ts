@@ -2,7 +2,7 @@
  * Compares the members' `stateFingerprint`. Some time after a command, the leader appends a version mark. Each member takes its fingerprint
  * when it applies that mark, and asks the others for theirs until a majority agrees with it. An idle group has no timer and sends nothing.
  */
-import { messageOf } from '../../base/errors.js'
+import { messageOf } from '@balsa/util/internal'
 import type { LogIndex, MemberId } from '../../base/types.js'
 import { LostLogError } from '../../core/lost-log.js'
 import type { Clock, Random, Timer } from '../../ports/clock.js'

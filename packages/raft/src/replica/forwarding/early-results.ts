@@ -1,5 +1,4 @@
-import { Fifo } from '../../base/fifo.js'
-import { NumberMap } from '../../base/number-map.js'
+import { Fifo, NumberMap } from '@balsa/util/internal'
 import type { Entry, LogIndex } from '../../base/types.js'
 
 export const MAX_EARLY_RESULTS = 8192

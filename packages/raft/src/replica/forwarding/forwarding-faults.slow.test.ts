@@ -1,5 +1,5 @@
+import type { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import type { BalsaError } from '../../base/errors.js'
 import { TestReplicas } from '../replicas.test-support.js'
 import { bytesOf } from '../word-list.test-support.js'
 

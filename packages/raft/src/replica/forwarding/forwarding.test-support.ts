@@ -1,4 +1,4 @@
-import type { BalsaError } from '../../base/errors.js'
+import type { BalsaError } from '@balsa/util/internal'
 import { replicaMessageType } from '../../wire/replica-messages.js'
 import { TestReplicas } from '../replicas.test-support.js'
 import { bytesOf } from '../word-list.test-support.js'

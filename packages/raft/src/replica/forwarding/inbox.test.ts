@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../../base/errors.js'
 import { asIndex, asMemberId, asTerm } from '../../base/types.js'
 import { ForwardInbox } from './inbox.js'
 

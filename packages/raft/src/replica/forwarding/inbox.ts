@@ -4,8 +4,7 @@
  *
  * Nothing here needs to be durable. A command is valid in one term only, and a restarted member never leads the same term again.
  */
-import { invariant } from '../../base/errors.js'
-import { NumberMap } from '../../base/number-map.js'
+import { invariant, NumberMap } from '@balsa/util/internal'
 import type { MemberId, Term } from '../../base/types.js'
 import type { Forward, ForwardOutcome, ForwardResponse } from '../../wire/replica-messages.js'
 

@@ -10,9 +10,7 @@
  * An unacknowledged command may be lost, or still be crossing a slow link. To find out, the sender follows it with a barrier: a numbered
  * message on the same lane, which the leader answers. It retransmits the command only if the barrier returns and no acknowledgement does.
  */
-import { BalsaError, invariant } from '../../base/errors.js'
-import { Fifo } from '../../base/fifo.js'
-import { NumberMap } from '../../base/number-map.js'
+import { BalsaError, Fifo, invariant, NumberMap } from '@balsa/util/internal'
 import { type Entry, EntryType, type LogIndex, type MemberId, type Term } from '../../base/types.js'
 import type { Forward, ForwardResponse } from '../../wire/replica-messages.js'
 import { EarlyResults } from './early-results.js'

@@ -11,8 +11,7 @@
  *   balsa.raft.reachLarge   the same with large pings, which go only to voters and not to the caller
  *   balsa.raft.blocked      empty request, empty response: the caller's forwarded commands do not enter the log
  */
-import { ByteReader, ByteWriter } from '../../base/bytes.js'
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError, ByteReader, ByteWriter } from '@balsa/util/internal'
 import { asMemberId, type MemberId } from '../../base/types.js'
 import type { Survey, SurveyReport } from '../../core/handover.js'
 import { isQuorum, isVoter } from '../../core/quorum.js'

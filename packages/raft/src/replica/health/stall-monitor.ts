@@ -4,7 +4,7 @@
  * A stalled member reports the stall to its listeners and its leader. It refuses calls only once it has also fallen behind the
  * cluster. Until then it either still serves them from memory, or the whole cluster waits for disks and a retry would only add work.
  */
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Clock, Timer } from '../../ports/clock.js'
 import type { MemberId } from '../../base/types.js'
 import type { ApplyLoop } from '../apply/apply-loop.js'

@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../../base/errors.js'
 import { MESSAGE_TYPES } from '../../wire/message-codec.js'
 import { replicaMessageType } from '../../wire/replica-messages.js'
 import { forwardingCluster } from '../forwarding/forwarding.test-support.js'

@@ -1,6 +1,6 @@
 /** Tests expensive queries on whole replicas. Each query advances the clock by one millisecond. */
+import type { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import type { BalsaError } from '../../base/errors.js'
 import { QUERY_SLICE_MS } from './query-time.js'
 import type { ReadOptions } from './read-options.js'
 import { TestReplicas } from '../replicas.test-support.js'

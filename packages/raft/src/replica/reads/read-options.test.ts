@@ -1,7 +1,7 @@
 /** Tests each read consistency on whole replicas in virtual time: results, refusals, message counts and independence from the disk. */
+import type { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { holdSyncs } from 'virtual-cluster'
-import type { BalsaError } from '../../base/errors.js'
 import { isRepairMessage } from '../../repair/messages.js'
 import { decodeMessage } from '../../wire/message-codec.js'
 import type { TestMember } from '../replicas.test-support.js'

@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { CallOptions } from '../calls/calls.js'
 
 /** Options of a replica's reads. */

@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { BalsaError } from '../../base/errors.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import { asIndex, asMemberId } from '../../base/types.js'
 import { CallGuards } from '../calls/calls.js'

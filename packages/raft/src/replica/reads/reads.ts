@@ -1,7 +1,5 @@
+import { BalsaError, Fifo, NumberMap } from '@balsa/util/internal'
 import type { ReadOutcome } from '../../core/effects.js'
-import { BalsaError } from '../../base/errors.js'
-import { Fifo } from '../../base/fifo.js'
-import { NumberMap } from '../../base/number-map.js'
 import type { Clock } from '../../ports/clock.js'
 import { type LogIndex, ZERO_INDEX } from '../../base/types.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from '../calls/calls.js'

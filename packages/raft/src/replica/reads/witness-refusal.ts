@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 
 const MESSAGE = 'this member is a witness: it holds no data'
 

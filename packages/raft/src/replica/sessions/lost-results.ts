@@ -3,7 +3,7 @@
  * a applies it on disk and restarts, which loses the result, and c catches up from a's snapshot. Member b still has the result, and keeps
  * it for as long as c waits.
  */
-import { ByteReader, ByteWriter } from '../../base/bytes.js'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import type { MemberId } from '../../base/types.js'
 import type { Waits } from '../calls/waits.js'
 import type { Driver } from '../driver.js'

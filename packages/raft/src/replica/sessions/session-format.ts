@@ -6,7 +6,7 @@
  *
  * The tag distinguishes both from what was written before sessions were enabled.
  */
-import { ByteReader, ByteWriter } from '../../base/bytes.js'
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 
 /** Builds a tag from a name. The tag starts with 0xff, a byte that no UTF-8 text contains. */
 export const sessionTag = (name: string): Uint8Array => Uint8Array.from([0xff, ...new TextEncoder().encode(name)])

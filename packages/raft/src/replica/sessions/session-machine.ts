@@ -1,4 +1,4 @@
-import { BalsaError, invariant } from '../../base/errors.js'
+import { BalsaError, invariant } from '@balsa/util/internal'
 import type { Entry, LogIndex } from '../../base/types.js'
 import type { AppliedCommand, DurableState, StateMachine } from '../../ports/state-machine.js'
 import { decodeSessionCommand, EXACTLY_ONCE_TAG, hasTag, type SessionCommand, snapshotHeader, splitSnapshot } from './session-format.js'

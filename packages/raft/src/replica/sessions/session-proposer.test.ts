@@ -1,5 +1,5 @@
+import { BalsaError, type ErrorCode } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { BalsaError, type ErrorCode } from '../../base/errors.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import { SeededRandom } from '../../testing/memory/seeded-random.js'
 import { decodeSessionCommand, EXACTLY_ONCE_TAG as tag } from './session-format.js'

@@ -1,5 +1,4 @@
-import { BalsaError, messageOf } from '../../base/errors.js'
-import { NumberMap } from '../../base/number-map.js'
+import { BalsaError, messageOf, NumberMap } from '@balsa/util/internal'
 import type { Clock, Random } from '../../ports/clock.js'
 import { decodeSessionCommand, encodeSessionCommand, type SessionCommand } from './session-format.js'
 import type { Applied, SessionOutcome } from './session-table.js'

@@ -7,10 +7,8 @@
  *   table    evictedIndex | count | session*
  *   session  id | floor | lastIndex | horizon | count | (sequence | index | term | boolean hasResult | bytes result, if it has one)*
  */
-import { invariant } from '../../base/errors.js'
+import { ByteReader, ByteWriter, invariant, NumberMap } from '@balsa/util/internal'
 import { asIndex, asTerm, type LogIndex, type Term } from '../../base/types.js'
-import { ByteReader, ByteWriter } from '../../base/bytes.js'
-import { NumberMap } from '../../base/number-map.js'
 import type { SessionCommand } from './session-format.js'
 
 /** The most sessions in the table. Each running member has one session, and loses nothing if it is evicted while idle. */

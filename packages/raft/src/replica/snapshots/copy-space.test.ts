@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { expect, it } from 'vitest'
-import { BalsaError } from '../../base/errors.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import { CopySpace } from './copy-space.js'
 import { metaOf } from '../scripted-core.test-support.js'

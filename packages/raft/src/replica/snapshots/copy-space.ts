@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { SnapshotMeta } from '../../base/types.js'
 import type { Clock } from '../../ports/clock.js'
 import { isDiskFull } from '../../space/disk-space.js'

@@ -1,6 +1,6 @@
+import { BalsaError } from '@balsa/util/internal'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Input } from '../../core/effects.js'
-import { BalsaError } from '../../base/errors.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import { SnapshotReceiver } from './snapshot-receiver.js'
 import { configurationOf } from '../configuration.test-support.js'

@@ -1,7 +1,7 @@
+import { BalsaError } from '@balsa/util/internal'
 import type { CoreEvent, Effects, Input, SnapshotHandleEffect } from '../../core/effects.js'
 import type { InstallSnapshot } from '../../core/messages.js'
 import { isSameSnapshot } from '../../core/snapshot-chunks.js'
-import { BalsaError } from '../../base/errors.js'
 import type { Clock } from '../../ports/clock.js'
 import type { MemberId } from '../../base/types.js'
 import { RateLimiter } from './rate-limiter.js'

@@ -1,6 +1,6 @@
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it, vi } from 'vitest'
 import type { Input } from '../../core/effects.js'
-import { BalsaError } from '../../base/errors.js'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import type { SnapshotMeta } from '../../base/types.js'
 import { asIndex, asMemberId } from '../../base/types.js'

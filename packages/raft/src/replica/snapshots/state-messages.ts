@@ -6,11 +6,11 @@
  *
  * Numbers are varints. OVERLOADED means that the chunk is still being read; any other error ends the attempt.
  */
+import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import { decodeConfiguration, encodeConfiguration } from '../../base/configuration-codec.js'
 import type { SnapshotDescription } from '../../log/storage.js'
 import type { Random } from '../../ports/clock.js'
 import { asIndex, asTerm, type LogIndex, type Term } from '../../base/types.js'
-import { ByteReader, ByteWriter } from '../../base/bytes.js'
 
 export const STATE_METHOD = 'balsa.state'
 export const STATE_CHUNK_BYTES = 512 * 1024

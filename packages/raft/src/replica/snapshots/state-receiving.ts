@@ -1,5 +1,5 @@
+import { BalsaError } from '@balsa/util/internal'
 import { isSameSnapshot } from '../../core/snapshot-chunks.js'
-import { BalsaError } from '../../base/errors.js'
 import type { IncomingState } from '../../ports/shared-state.js'
 import type { DurableState } from '../../ports/state-machine.js'
 import type { SnapshotStore } from '../../log/storage.js'

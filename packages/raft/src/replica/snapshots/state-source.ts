@@ -1,6 +1,6 @@
 /** Streams the applied state of a running member to peers that repair theirs (fetch.ts). It works in any role and writes no file. */
+import { BalsaError, ByteWriter } from '@balsa/util/internal'
 import type { Input } from '../../core/effects.js'
-import { BalsaError } from '../../base/errors.js'
 import type { SnapshotDescription } from '../../log/storage.js'
 import type { Clock, Random, Timer } from '../../ports/clock.js'
 import type { StateMachine } from '../../ports/state-machine.js'
@@ -10,7 +10,6 @@ import type { ConsensusCore } from '../consensus-core.js'
 import type { PeerCalls } from '../peers/peer-calls.js'
 import { RateLimiter } from './rate-limiter.js'
 import type { MemberId } from '../../base/types.js'
-import { ByteWriter } from '../../base/bytes.js'
 import { drawNonce, decodeStateRequest, encodeStateChunk, STATE_CHUNK_BYTES, STATE_METHOD, type StateRequest } from './state-messages.js'
 import { MILLISECONDS } from '../../core/timers.js'
 

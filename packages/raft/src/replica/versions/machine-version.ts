@@ -7,8 +7,7 @@
  * No command of an application begins with that tag. The bytes after it are neither a session command nor a session table, so a release
  * that knows no marks stops at one, with or without `exactlyOnce`.
  */
-import { ByteReader, ByteWriter } from '../../base/bytes.js'
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError, ByteReader, ByteWriter } from '@balsa/util/internal'
 import { type Entry, EntryType } from '../../base/types.js'
 import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
 

@@ -2,7 +2,7 @@
  * Keeps a command out of the log until a version mark before it has raised the group to the version that it needs. A mark is proposed only
  * after every member has declared that version. Safety does not rest on their answers: a member that is rolled back stops at the mark.
  */
-import { BalsaError, messageOf } from '../../base/errors.js'
+import { BalsaError, messageOf } from '@balsa/util/internal'
 import { describeId } from '../../base/member-names.js'
 import { type MemberId, plainBytes } from '../../base/types.js'
 import { hasRule } from '../../base/version-rules.js'

@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { FileHandle, FileSystem } from '../../ports/file-system.js'
 import { type ConformanceCase, demand, demandBytes } from './case.js'
 

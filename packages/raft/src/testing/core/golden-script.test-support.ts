@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import { asMemberId } from '../../base/types.js'
 import type { MembershipChange } from '../../core/membership-change.js'
 import type { Filter } from './golden-cluster.test-support.js'

@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Clock, Random } from '../../ports/clock.js'
 import type { Connection, ConnectionHandlers, Dialer } from '../../ports/connection.js'
 

@@ -3,7 +3,7 @@
  * only after `syncDirectory`. A crash may lose, keep, reorder or tear anything that is not durable. Directories themselves are durable at
  * once. It is deterministic: only the caller and the given Random decide what happens.
  */
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Random } from '../../ports/clock.js'
 import type { FileHandle, FileSystem } from '../../ports/file-system.js'
 import { type CrashMode, MemoryFile } from './memory-file.js'

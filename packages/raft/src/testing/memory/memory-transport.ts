@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Clock, Random } from '../../ports/clock.js'
 import type { Lane, Transport, TransportHandlers, VersionRange } from '../../ports/transport.js'
 import type { Member, MemberId } from '../../base/types.js'

@@ -1,5 +1,5 @@
 /** The directories of a fake disk. A directory itself is durable at once, and the names in it after a sync. */
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Random } from '../../ports/clock.js'
 import { type CrashMode, type MemoryFile, survivingChanges } from './memory-file.js'
 

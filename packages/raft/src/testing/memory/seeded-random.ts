@@ -1,4 +1,4 @@
-import { BalsaError } from '../../base/errors.js'
+import { BalsaError } from '@balsa/util/internal'
 import type { Random } from '../../ports/clock.js'
 
 const TWO_32 = 0x1_0000_0000

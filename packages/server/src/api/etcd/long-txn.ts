@@ -6,7 +6,7 @@ import {
   type RangeResponse,
   type ResponseHeaderInit,
 } from '@balsa/proto/etcdserverpb'
-import { ByteWriter, invariant } from '@balsa/raft/internal'
+import { ByteWriter, invariant } from '@balsa/util/internal'
 import { EncodedAnswer } from './endpoint.js'
 import { encodePairs } from './range.js'
 import { MessageParts } from './proto-json.js'

@@ -7,7 +7,7 @@
  */
 import { type FieldType, MAX_DEPTH, type MessageType } from '@balsa/proto/internal'
 import { BalsaError } from '@balsa/raft'
-import { messageOf } from '@balsa/raft/internal'
+import { messageOf } from '@balsa/util/internal'
 import { checkJsonBounds } from './json-bounds.js'
 
 export type JsonValue = null | boolean | number | string | readonly JsonValue[] | { readonly [name: string]: JsonValue }

@@ -2,7 +2,7 @@
  * Builds a bbolt file from sorted entries, bottom up, holding about one page per level of the tree. The header of bolt-file.ts in the
  * `balsa` package describes the format. Pages 0 and 1 are the meta pages, and page 2 is an empty free list.
  */
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 
 export type BoltEntry = readonly [key: Uint8Array, value: Uint8Array]
 

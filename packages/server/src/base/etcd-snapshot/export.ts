@@ -8,7 +8,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 import { openDataDirectory } from '@balsa/host'
 import { openTables } from '@balsa/host/internal'
 import { type AuthState, type Backend, type BackendSnapshot, StateExport } from '@balsa/machine/internal'
-import { invariant } from '@balsa/raft/internal'
+import { invariant } from '@balsa/util/internal'
 import { BoltWriter } from './bolt-writer.js'
 import { bucketsOf } from './buckets.js'
 

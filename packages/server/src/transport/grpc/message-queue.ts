@@ -1,4 +1,4 @@
-import { Fifo } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 import type { GrpcError } from './status.js'
 
 interface Waiting {

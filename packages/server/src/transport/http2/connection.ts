@@ -1,4 +1,4 @@
-import { NumberMap } from '@balsa/raft/internal'
+import { NumberMap } from '@balsa/util/internal'
 import type { ByteOutput } from './byte-output.js'
 import { ClosedStreams } from './closed-streams.js'
 import { calm, flowControlError, frameSizeError, Http2Code, Http2ConnectionError, protocolError } from './errors.js'

@@ -1,4 +1,4 @@
-import { Fifo } from '@balsa/raft/internal'
+import { Fifo } from '@balsa/util/internal'
 import { ByteOutput, copyBytes, copyOf } from './byte-output.js'
 import {
   DEFAULT_WINDOW_BYTES,

@@ -1,4 +1,4 @@
-import type { Fifo } from '@balsa/raft/internal'
+import type { Fifo } from '@balsa/util/internal'
 import type { HeaderBlock } from './header-block.js'
 import type { FlatFields } from './hpack/decoder.js'
 import type { Remote } from '../../base/remote.js'
