@@ -1,11 +1,11 @@
 // One host: `node server.mjs NAME HTTP_PORT`, and a host that was added later also gets its peer address. README.md lists the calls.
+import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Host } from 'balsa'
 import { openLedger } from './machine.mjs'
 
 const { DATA = 'data', HOSTS = '{"a": "127.0.0.1:7001", "b": "127.0.0.1:7002", "c": "127.0.0.1:7003"}', OPTIONS = '{}' } = process.env
 const [, , id, port, joinAs] = process.argv
-const LIMIT = { timeoutMs: 10_000 }
 
 const host = await Host.open({
   id,
@@ -20,8 +20,8 @@ const host = await Host.open({
 })
 
 const routes = {
-  'POST write': async ([tenant], body) => (await (await host.group(tenant)).propose(body, LIMIT)).result,
-  'GET read': async ([tenant]) => (await host.group(tenant)).read(null, LIMIT),
+  'POST write': async ([tenant], body) => (await (await host.group(tenant)).propose(body, { timeoutMs: 10_000 })).result,
+  'GET read': async ([tenant]) => (await host.group(tenant)).read(null, { timeoutMs: 10_000 }),
   'GET list': () => host.list(),
   'POST create': ([tenant]) => host.create(tenant),
   'POST delete': ([tenant]) => host.delete(tenant),
@@ -44,13 +44,13 @@ async function handle(request) {
 // A refused call has changed nothing. After any other error, the outcome is unknown.
 const asResponse = ({ family, code, message }) => [family === 'refused' ? 409 : 503, { error: message, code }]
 
-const server = createServer(async (request, response) => {
-  const [status, body] = await handle(request).catch(asResponse)
-  response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`)
-})
-server.listen(Number(port), '127.0.0.1', () => console.log(`${id} serves http://127.0.0.1:${port}`))
+const server = createServer((request, response) => {
+  const send = ([status, body]) => response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`)
+  handle(request).then(send, (error) => send(asResponse(error)))
+}).listen(Number(port), '127.0.0.1', () => console.log(`${id} serves http://127.0.0.1:${port}`))
 
-// Free the port at once: a successor takes it as soon as the directory is unlocked.
-const stop = () => Promise.all([server.close(), host.close()])
-process.on('SIGINT', stop).on('SIGTERM', stop)
+await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM'), host.closed])
+// Free the port first: a successor takes it as soon as the directory is unlocked.
+server.close()
+await host.close()
 process.exit((await host.closed) ? 1 : 0)
