@@ -22,7 +22,7 @@ it('disables the memory reducer and bytecode flushing, unless the command line s
 })
 
 it('tunes scavenges and the optimizer only in V8 13, unless the command line does', () => {
-  const [scavenge, optimizer] = ['--scavenger-max-new-space-capacity-mb=4', '--invocation-count-for-maglev=100']
+  const [scavenge, optimizer] = ['--scavenger-max-new-space-capacity-mb=4', '--invocation-count-for-turbofan=1500']
   expect(heapFlags([], 8, 13)).toEqual(expect.arrayContaining([scavenge, optimizer]))
   expect(heapFlags([], 8, 14)).toEqual(['--heap-growing-percent=400', ...KEEPING])
   expect(heapFlags(['--scavenger-max-new-space-capacity-mb=16'], 8, 13)).not.toContain(scavenge)

@@ -36,7 +36,7 @@ const V8_13_FLAGS = {
   // collection, which 64 MiB of buffers trigger, comes first. The young generation keeps its size, because the heap is already configured.
   '--scavenger-max-new-space-capacity-mb': 4,
   // Optimize sooner. Most functions run once for a request, so at moderate rates they would stay slow for a long time.
-  '--invocation-count-for-maglev': 100,
+  // Maglev's own threshold keeps its default: a lower one leaves more memory in the malloc arenas of V8's compiler threads.
   '--minimum-invocations-after-ic-update': 100,
   '--invocation-count-for-turbofan': 1500,
 }
