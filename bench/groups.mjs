@@ -6,6 +6,7 @@
  * Then compares one busy group among the idle ones with a lone Replica that has the same options. It needs Linux.
  *
  *   --groups N       the number of groups (300)
+ *   --busy           run only the comparison, with 41 turns by default
  *   --only LIST      loads of the busy group, as BYTES:CALLERS
  *   --rounds N       turns for each load and side (11)
  *   --turn-ms N      the length of a turn (350)
@@ -29,8 +30,9 @@ const IDLE_MS = 5000
 const SETTLE_LIMIT_MS = 45_000
 const flags = readFlags(import.meta.url, {
   groups: { type: 'string', default: '300' },
+  busy: { type: 'boolean', default: false },
   only: { type: 'string', default: '256:1,256:64' },
-  rounds: { type: 'string', default: '11' },
+  rounds: { type: 'string' },
   'turn-ms': { type: 'string', default: '350' },
   'warm-up-ms': { type: 'string', default: '2000' },
 })
@@ -95,39 +97,50 @@ const sideOf = (members) => async (load, ms) => Math.max(...(await Promise.all(m
 
 const startHost = await clusterOf('host')
 const [a, b, c] = await Promise.all([startHost('a'), startHost('b'), startHost('c')])
-console.log(`| ${names.length} groups on three hosts | Measured | Target |\n|---|---|---|`)
 
-const empty = { diskKib: diskKibOf(a), descriptors: descriptorsOf(a) }
-let startMs = performance.now()
-await a.ask('create', names)
-for (const { ask } of [b, c]) await ask('open', names)
-report('Create all', since(startMs))
-await reportIdle('after the creation', [a, b, c])
-report('Disk of an empty group', `${((diskKibOf(a) - empty.diskKib) / names.length).toFixed(0)} KiB`, '1 MiB')
-report('Descriptors of an empty group', ((descriptorsOf(a) - empty.descriptors) / names.length).toFixed(1), '4')
-report('Leaders on each host', await settledLeaders(a), 'even')
+async function createAll() {
+  await a.ask('create', names)
+  for (const { ask } of [b, c]) await ask('open', names)
+}
 
-startMs = performance.now()
-c.child.kill('SIGKILL')
-await once(c.child, 'exit')
-await a.ask('write', names)
-report('From kill -9 of a host until all groups have written', since(startMs), '5 s')
+/** Returns the hosts that run afterwards. */
+async function measureHosts() {
+  console.log(`| ${names.length} groups on three hosts | Measured | Target |\n|---|---|---|`)
 
-startMs = performance.now()
-const restarted = await startHost('c')
-await restarted.ask('open', names)
-report('From its start until all groups are open', since(startMs), '5 s')
-await restarted.ask('write', names)
-report('From its start until it has written to all groups', since(startMs))
-report('Leaders on each host after its return', `${await settledLeaders(a)} after ${since(startMs)}`, 'even')
-await reportIdle('after the restart', [a, b, restarted])
+  const empty = { diskKib: diskKibOf(a), descriptors: descriptorsOf(a) }
+  let startMs = performance.now()
+  await createAll()
+  report('Create all', since(startMs))
+  await reportIdle('after the creation', [a, b, c])
+  report('Disk of an empty group', `${((diskKibOf(a) - empty.diskKib) / names.length).toFixed(0)} KiB`, '1 MiB')
+  report('Descriptors of an empty group', ((descriptorsOf(a) - empty.descriptors) / names.length).toFixed(1), '4')
+  report('Leaders on each host', await settledLeaders(a), 'even')
 
+  startMs = performance.now()
+  c.child.kill('SIGKILL')
+  await once(c.child, 'exit')
+  await a.ask('write', names)
+  report('From kill -9 of a host until all groups have written', since(startMs), '5 s')
+
+  startMs = performance.now()
+  const restarted = await startHost('c')
+  await restarted.ask('open', names)
+  report('From its start until all groups are open', since(startMs), '5 s')
+  await restarted.ask('write', names)
+  report('From its start until it has written to all groups', since(startMs))
+  report('Leaders on each host after its return', `${await settledLeaders(a)} after ${since(startMs)}`, 'even')
+  await reportIdle('after the restart', [a, b, restarted])
+  return [a, b, restarted]
+}
+
+if (flags.busy) await createAll().then(() => settledLeaders(a))
+const hosts = flags.busy ? [a, b, c] : await measureHosts()
 const lone = sideOf(await Promise.all(IDS.map(await clusterOf('lone'))))
 while ((await lone('1:1', 10)) === 0) await sleep(100)
 console.log('\nOne busy group beside the idle ones. The target is 0.9.\n')
 const sides = new Map([
-  ['group', sideOf([a, b, restarted])],
+  ['group', sideOf(hosts)],
   ['lone', lone],
 ])
-await compare(sides, [['group', 'lone']], flags)
+await compare(sides, [['group', 'lone']], { ...flags, rounds: flags.rounds ?? (flags.busy ? '41' : '11') })
 process.exit()
