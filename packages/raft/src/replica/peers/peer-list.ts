@@ -1,4 +1,5 @@
 import type { Member, MemberId } from '../../base/types.js'
+import { isQuorum } from '../../core/quorum.js'
 import type { Transport } from '../../ports/transport.js'
 import type { ConsensusCore } from '../consensus-core.js'
 
@@ -14,6 +15,8 @@ export const CONNECTED: unique symbol = Symbol('connected')
 export class PeerList {
   /** The peers that the transport has reported as up. */
   readonly connected: Set<MemberId> = new Set()
+  /** The peers that it has reported as down. Not every transport reports either. */
+  readonly #lost = new Set<MemberId>()
   readonly #core: ConsensusCore
   readonly #transport: Transport
   /** Whether an uncommitted change removes members, so that the list must be updated when it commits. */
@@ -23,6 +26,17 @@ export class PeerList {
   constructor(core: ConsensusCore, transport: Transport) {
     this.#core = core
     this.#transport = transport
+  }
+
+  /** Whether so many connections have ended that the rest of the voters are no quorum. */
+  get hasLostQuorum(): boolean {
+    return !isQuorum(this.#core.configuration, (id) => !this.#lost.has(id))
+  }
+
+  setState(id: MemberId, up: boolean): void {
+    const [from, to] = up ? [this.#lost, this.connected] : [this.connected, this.#lost]
+    from.delete(id)
+    to.add(id)
   }
 
   /** Also connects to these members, which the log may not list yet. */
