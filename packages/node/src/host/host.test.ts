@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { StateMachine } from '@balsa/raft'
-import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { Host } from './host.js'
 import type { HostOptions } from './host-types.js'
 
@@ -139,6 +139,26 @@ it('lets a read wait for a leader, within its time limit', { timeout: 60_000 }, 
   await again.close()
   await vi.waitFor(() => expect(group.leaderId).toBeNull(), { timeout: 20_000 })
   await Promise.all([expect(group.read(null)).rejects.toMatchObject({ code: 'STOPPED' }), a.close()])
+})
+
+it('says why it reaches no quorum after a restart with another secret', { timeout: 60_000 }, async () => {
+  const [addressA = '', addressB = ''] = await freeAddresses(2)
+  const open = async (id: string, letter: string): Promise<Counters> => {
+    const common = { hosts: { a: addressA, b: addressB }, secret: letter.repeat(32), core: { electionTimeoutMs: 240 } }
+    const host = await Host.open({ ...common, id, dataDir: join(root, id), stateMachine: counter })
+    running.push(host)
+    return host
+  }
+  const [, b] = await Promise.all([open('a', 's'), open('b', 's')])
+  await b.create('one')
+  await b.close()
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  onTestFinished(() => warnings.mockRestore())
+  const wrong = await open('b', 'x')
+  const cause = `no connection to a (${addressA}): it does not accept this host's secret`
+  await vi.waitFor(() => expect(warnings).toHaveBeenCalledWith(expect.stringContaining(cause), 'BalsaWarning'), { timeout: 20_000 })
+  const message: unknown = expect.stringContaining(cause)
+  await expect(wrong.list({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'DEADLINE', message })
 })
 
 it('names the option that is wrong', async () => {

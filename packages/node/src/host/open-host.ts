@@ -15,6 +15,7 @@ import { openNodeMember, warnerOf } from '../replica/node-member.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { SupervisedReplica } from '../replica/supervised-replica.js'
 import type { Host, HostCallOptions, HostOptions } from './host-types.js'
+import { LinkFailures } from './link-failures.js'
 import { openGroup } from './open-group.js'
 
 const DEFAULT_TIMEOUT_MS = 30_000
@@ -48,8 +49,16 @@ export async function openHost<Result, Query, Answer>(
   }
   let closeGroups = (): Promise<void> => Promise.resolve()
   let ports: NodePorts | undefined
+  const failures = new LinkFailures()
   const member = await openNodeMember(
-    { ...options, call, cluster, deadlineMs: MEMBERSHIP_DEADLINE_MS, shareNetwork: (network) => link.share(network) },
+    {
+      ...options,
+      call,
+      cluster,
+      deadlineMs: MEMBERSHIP_DEADLINE_MS,
+      shareNetwork: (network) => link.share(network),
+      onTransportEvent: failures.record,
+    },
     async (locked) => {
       ports = locked
       return { kind: 'host', reopens: true, settings: () => listSettings, close: () => closeGroups() }
@@ -72,7 +81,21 @@ export async function openHost<Result, Query, Answer>(
   closeGroups = () => groups.close()
   // The list's member may have failed while it waited to join.
   void member.replica.closed.then(closeGroups)
-  return hostCalls(groups, member)
+  failures.warnLater(member.replica, warnerOf(`${call}: ${options.dataDir}`, options.logger))
+  return explained(hostCalls(groups, member), (error) => failures.explain(member.replica, error))
+}
+
+const WAITING_CALLS = ['create', 'group', 'list', 'move', 'restore', 'delete', 'hosts', 'addHost', 'removeHost'] as const
+
+function explained<Calls extends Record<(typeof WAITING_CALLS)[number], (...values: never[]) => Promise<unknown>>>(
+  calls: Calls,
+  explain: (error: unknown) => unknown,
+): Calls {
+  const rethrow = (error: unknown): never => {
+    throw explain(error)
+  }
+  const wrapped = WAITING_CALLS.map((name) => [name, (...values: never[]) => calls[name](...values).catch(rethrow)] as const)
+  return { ...calls, ...Object.fromEntries(wrapped) }
 }
 
 function timeoutOf(call: string, options: HostCallOptions, kinds: Readonly<Record<string, OptionKind>> = {}): number {
@@ -113,14 +136,15 @@ function hostCalls<Result, Query, Answer>(
     addHost: async (name, address, options = {}) => membership.addMember(name, address, { deadlineMs: timeoutOf('addHost', options) }),
     removeHost: async (name, options = {}) => {
       const limit = limitOf('removeHost', options)
-      await groups.requireUnused(name, limit)
       const rest = () => ({ deadlineMs: Math.max(1, limit.untilMs - performance.now()) })
-      await membership.removeMember(name, rest()).catch(async (error: unknown) => {
-        // A leader that removes itself may be disconnected before it responds.
-        const isUnknown = error instanceof BalsaError && error.family === 'unknown'
-        const left = isUnknown ? await membership.members(rest()).catch(() => null) : null
-        if (left?.every((host) => host.name !== name) !== true) throw error
-      })
+      const remove = () =>
+        membership.removeMember(name, rest()).catch(async (error: unknown) => {
+          // A leader that removes itself may be disconnected before it responds.
+          const isUnknown = error instanceof BalsaError && error.family === 'unknown'
+          const left = isUnknown ? await membership.members(rest()).catch(() => null) : null
+          if (left?.every((host) => host.name !== name) !== true) throw error
+        })
+      await groups.removeHost(name, limit, remove)
     },
     metrics: () =>
       joinMetrics('group', [[null, list.metrics()], ...[...groups.opened()].map(([name, one]) => [name, one.metrics()] as const)]),

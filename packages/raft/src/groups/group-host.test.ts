@@ -1,6 +1,8 @@
+import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { formatId } from '../base/types.js'
 import type { GroupInfo } from './group-host.js'
+import { GroupList } from './group-list.js'
 import { chunksOf, POISON, type TestHost, TestHosts } from './hosts.test-support.js'
 import { decodeLinkMessage, isLinkMessage } from './link-messages.js'
 
@@ -55,7 +57,7 @@ describe('calls', () => {
     expect(await codeOf(a.groups.move('g', { ...limit, from: 'd', to: 'a' }))).toBe('MEMBER_UNKNOWN')
     expect(await codeOf(a.groups.delete('h', limit))).toBe('GROUP_UNKNOWN')
     expect(await codeOf(d.groups.restore('g', backup(), { timeoutMs: 5000 }))).toBe('GROUP_ELSEWHERE')
-    expect(await codeOf(a.groups.requireUnused('b', limit))).toBe('INVALID')
+    expect(await codeOf(a.groups.removeHost('b', limit, () => Promise.resolve()))).toBe('INVALID')
     expect(await listOn(a)).toMatchObject([{ name: 'g', hosts: ABC, moves: [] }])
   })
 
@@ -97,6 +99,52 @@ describe('calls', () => {
     const { hosts, a } = await withGroup()
     await hosts.run((await hosts.run(a.groups.group('g', hosts.limit))).close({}))
     expect(await hosts.read('a', 'g')).toEqual([1])
+  })
+})
+
+describe('removeHost', () => {
+  const removal = (hosts: TestHosts, by: TestHost, { name, id }: TestHost): Promise<void> =>
+    by.groups.removeHost(name, hosts.limit, () => by.listMember.change([{ type: 'remove', id }], hosts.limit))
+
+  it.each(['create', 'move', 'restore'] as const)('never succeeds together with a concurrent %s onto that host', async (call) => {
+    const { hosts, a, b, d } = await withGroup('abcd')
+    const placing = {
+      create: () => b.groups.create('h', { ...hosts.limit, hosts: ['b', 'c', 'd'] }),
+      move: () => b.groups.move('g', { ...hosts.limit, from: 'c', to: 'd' }),
+      restore: () => b.groups.restore('g', backup(), { timeoutMs: 60_000, hosts: ['b', 'c', 'd'] }),
+    }
+    const results = await hosts.run(Promise.allSettled([removal(hosts, a, d), placing[call]()]))
+    const refusals = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
+    const isRemoved = results[0].status === 'fulfilled'
+    expect(refusals).toMatchObject([{ code: isRemoved ? 'MEMBER_UNKNOWN' : 'INVALID' }])
+    expect((await listOn(b)).some((group) => group.hosts.includes('d'))).toBe(!isRemoved)
+  })
+
+  it('opens the host to new members again only if the removal was refused', async () => {
+    const { hosts, a, d } = await withGroup('abcd')
+    const failing = (code: 'QUORUM_AT_RISK' | 'OUTCOME_UNKNOWN') =>
+      expect(hosts.run(a.groups.removeHost('d', hosts.limit, () => Promise.reject(new BalsaError(code, ''))))).rejects.toMatchObject({
+        code,
+      })
+    await failing('QUORUM_AT_RISK')
+    expect(a.list.leaving([d.id])).toBeUndefined()
+    await failing('OUTCOME_UNKNOWN')
+    await expect(hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'd' }))).rejects.toThrow('the host d is being removed')
+    await hosts.run(a.groups.create('h', hosts.limit))
+    expect((await listOn(a))[1]?.hosts.toSorted()).toEqual(ABC)
+    const copy = new GroupList()
+    await copy.restore(a.list.snapshot())
+    expect(copy.leaving([d.id])).toBe('d')
+  })
+
+  it('forgets the members that the removed host has never deleted', async () => {
+    const { hosts, a, c } = await withGroup('abcd')
+    c.crash()
+    await hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'd' }))
+    await hosts.clock.advanceAsync(3000)
+    expect([...a.list.retired.values()]).toMatchObject([{ host: 'c' }])
+    await hosts.run(removal(hosts, a, c))
+    await hosts.until(() => a.list.retired.size === 0)
   })
 })
 
@@ -324,5 +372,18 @@ describe('many groups', () => {
     c.crash(false)
     await hosts.run(c.start())
     await hosts.until(async () => (await leadersOn(a)) === 'aabbcc')
+  })
+
+  it.each([0, 2900])('closes all hosts at once without waiting for a handover, after a silence of %i ms', async (silenceMs) => {
+    const { hosts } = await withGroup('abcd')
+    // A silence raises the election timeout, which limits a handover.
+    const unblock = hosts.network.addFilter(() => false)
+    await hosts.clock.advanceAsync(silenceMs)
+    unblock()
+    await hosts.write('a', 'g', 2)
+    await hosts.clock.advanceAsync(5000)
+    const startMs = hosts.clock.now()
+    await hosts.run(Promise.all(hosts.all.map((host) => host.close())))
+    expect(hosts.clock.now() - startMs).toBeLessThan(100)
   })
 })

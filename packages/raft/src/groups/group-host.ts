@@ -1,6 +1,6 @@
 /** The calls of a host. Each records its change in the list of groups, and waits while the hosts carry it out (reconciler.ts). */
 import { BalsaError } from '@balsa/util/internal'
-import { formatId } from '../base/types.js'
+import { formatId, type MemberId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, unknownGroup } from './group-list.js'
@@ -76,9 +76,10 @@ export class GroupHost<Opened extends OpenedMember> {
   async create(name: string, { hosts, ...limit }: Placement & Limit): Promise<void> {
     requireName(name)
     await this.#catchUp(limit)
-    const members = this.#requireHosts(hosts ?? this.#hostNames()).map((host) => this.#reconciler.newMember(host))
+    const names = this.#requireHosts(hosts ?? this.#stayingHosts())
+    const members = names.map((host) => this.#reconciler.newMember(host))
     const id = drawId(this.#ports.random)
-    await this.#reconciler.record({ type: 'create', name, id, members }, limit)
+    await this.#reconciler.record({ type: 'create', name, id, members, hostIds: this.#idsOf(names) }, limit)
     await this.#untilServing(name, id, limit, unfinished(`the creation of ${quoted(name)}`))
   }
 
@@ -107,7 +108,7 @@ export class GroupHost<Opened extends OpenedMember> {
       throw new BalsaError('MEMBER_UNKNOWN', `${quoted(name)} has no member on ${JSON.stringify(from)}`, { hint: this.#whereIs(group) })
     const last = lastOf(succession)
     const member = succession.length > 1 && last.host === to && from !== to ? last : this.#reconciler.newMember(to)
-    if (member !== last) await this.#reconciler.record({ type: 'replace', name, from: last.id, member }, limit)
+    if (member !== last) await this.#reconciler.record({ type: 'replace', name, from: last.id, member, hostIds: this.#idsOf([to]) }, limit)
     const isSettled = (): true | undefined => {
       const now = this.#listed(name).votes.find((members) => members.some(({ id }) => id === member.id))
       if (now === undefined) throw new BalsaError('ABORTED', `a later call has replaced the move of ${quoted(name)}`)
@@ -126,7 +127,8 @@ export class GroupHost<Opened extends OpenedMember> {
     const limit = (): Limit => ({ untilMs: clock.now() + timeoutMs })
     await this.#catchUp(limit())
     const former = list.groups.get(name)
-    const names = this.#requireHosts(hosts ?? (former === undefined ? this.#hostNames() : hostsOf(former)))
+    const names = this.#requireHosts(hosts ?? (former === undefined ? this.#stayingHosts() : hostsOf(former)))
+    const hostIds = this.#idsOf(names)
     if (!names.includes(own))
       throw new BalsaError('GROUP_ELSEWHERE', `${quoted(name)} is to live on ${names.join(', ')}: restore it on one of them`)
     const staged = { ...this.#reconciler.newMember(own), incarnation: drawId(random) }
@@ -135,9 +137,9 @@ export class GroupHost<Opened extends OpenedMember> {
     let result: ListResult
     this.#reconciler.staging.add(staged.id)
     try {
-      await this.#reconciler.record({ type: 'stage', member: staged }, limit())
+      await this.#reconciler.record({ type: 'stage', member: staged, hostIds }, limit())
       await this.#reconciler.withFiles(() => restoreFiles(this.#ports, id, members, state))
-      result = await this.#reconciler.record({ type: 'restore', name, id, members }, limit())
+      result = await this.#reconciler.record({ type: 'restore', name, id, members, hostIds }, limit())
     } finally {
       this.#reconciler.staging.delete(staged.id)
       this.#reconciler.schedule()
@@ -154,15 +156,23 @@ export class GroupHost<Opened extends OpenedMember> {
     await this.#untilGone(result, limit, unfinished(`the deletion of ${quoted(name)}`))
   }
 
-  /** Throws INVALID if a group has a member on the host, which must then not be removed. */
-  async requireUnused(host: string, limit: Limit): Promise<void> {
+  /**
+   * Closes a host to new members, and then calls `remove`, which takes it out of the list's configuration. Throws INVALID if a group has a
+   * member there. The host stays closed if the outcome is unknown.
+   */
+  async removeHost(host: string, limit: Limit, remove: () => Promise<unknown>): Promise<void> {
     await this.#catchUp(limit)
-    const groups = [...this.#ports.list.groups.values()].filter(({ votes }) => votes.flat().some((member) => member.host === host))
-    if (groups[0] === undefined) return
-    const others = groups.length > 1 ? ` and of ${groups.length - 1} more` : ''
-    throw new BalsaError('INVALID', `${host} still has a member of ${quoted(groups[0].name)}${others}`, {
-      hint: 'Move or delete its groups first. A group can be moved from a host that is down.',
-    })
+    const removal = { id: drawId(this.#ports.random), host, hostIds: this.#idsOf(this.#requireHosts([host])) }
+    await this.#reconciler.record({ type: 'beginRemoval', removal }, limit)
+    try {
+      await remove()
+    } catch (error) {
+      // Ignore a failure to cancel: the next placement on that host says what to do.
+      if (error instanceof BalsaError && error.family === 'refused')
+        await this.#reconciler.record({ type: 'cancelRemoval', id: removal.id }).catch(() => undefined)
+      throw error
+    }
+    this.#reconciler.schedule()
   }
 
   /** Hands over each leadership, and closes the groups. Close the list's member afterwards, because its transport carries them. */
@@ -181,15 +191,19 @@ export class GroupHost<Opened extends OpenedMember> {
     await this.#ports.listReplica().waitFor('caught-up', { untilMs })
   }
 
-  #hostNames(): string[] {
+  #stayingHosts(): string[] {
+    return this.#reconciler.hostNames().filter((host) => this.#ports.list.leaving(this.#idsOf([host])) === undefined)
+  }
+
+  #idsOf(hosts: readonly string[]): MemberId[] {
     const { members } = this.#ports.listReplica().status().configuration
-    return [...new Set(members.map(({ name }) => name))]
+    return members.flatMap(({ id, name }) => (hosts.includes(name) ? id : []))
   }
 
   #requireHosts(hosts: readonly string[]): readonly string[] {
     if (!Array.isArray(hosts) || hosts.length === 0 || new Set(hosts).size < hosts.length)
       throw new BalsaError('INVALID', 'hosts must list the names of one or more hosts, each once')
-    const known = this.#hostNames()
+    const known = this.#reconciler.hostNames()
     for (const host of hosts as readonly string[]) {
       if (!known.includes(host))
         throw new BalsaError('MEMBER_UNKNOWN', `there is no host ${JSON.stringify(host)}`, { hint: `The hosts are ${known.join(', ')}.` })

@@ -27,7 +27,21 @@ export interface ListedGroup {
   readonly founders: readonly HostedMember[]
 }
 
-export type ListCommand =
+/** The ids that the chosen hosts had in the list's own configuration. A name would not do, because a removed host's can be used again. */
+interface Placed {
+  readonly hostIds?: readonly MemberId[]
+}
+
+/** One call of `removeHost`. It is kept after the removal, because a command that places a member there may still be on its way. */
+interface Removal {
+  readonly id: number
+  readonly host: string
+  readonly hostIds: readonly MemberId[]
+}
+
+export type ListCommand = Placed & Change
+
+type Change =
   | { readonly type: 'create'; readonly name: string; readonly id: number; readonly members: readonly HostedMember[] }
   | { readonly type: 'delete'; readonly name: string }
   /** Records the directory that a host has made for a member. */
@@ -41,11 +55,14 @@ export type ListCommand =
   | { readonly type: 'abandon'; readonly id: MemberId }
   /** Like `create`, but replaces any group of that name. The first member is the staged one. */
   | { readonly type: 'restore'; readonly name: string; readonly id: number; readonly members: readonly HostedMember[] }
-  /** The host has deleted this retired member's directory. */
+  /** The host has deleted this retired member's directory, or was removed. */
   | { readonly type: 'forget'; readonly id: MemberId }
+  /** Refused if a group has a member on the host. Afterwards, none can be placed there. */
+  | { readonly type: 'beginRemoval'; readonly removal: Removal }
+  | { readonly type: 'cancelRemoval'; readonly id: number }
 
 export interface ListResult {
-  readonly refusal?: { readonly code: ErrorCode; readonly message: string }
+  readonly refusal?: { readonly code: ErrorCode; readonly message: string; readonly hint?: string }
   /** The members that the command has retired. */
   readonly retired?: readonly HostedMember[]
   /** The votes of the group that the command has deleted. */
@@ -56,6 +73,7 @@ interface Snapshot {
   readonly groups: readonly ListedGroup[]
   readonly staged: readonly HostedMember[]
   readonly retired: readonly HostedMember[]
+  readonly removals: readonly Removal[]
 }
 
 export const encodeJson = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value))
@@ -68,7 +86,7 @@ export const hostsOf = ({ votes }: ListedGroup): string[] => votes.map((successi
 
 export const unknownGroup = (name: string): BalsaError => new BalsaError('GROUP_UNKNOWN', `there is no group ${JSON.stringify(name)}`)
 
-const refuse = (code: ErrorCode, message: string): ListResult => ({ refusal: { code, message } })
+const refuse = (code: ErrorCode, message: string, hint?: string): ListResult => ({ refusal: { code, message, ...(hint && { hint }) } })
 const refuseUnknown = (name: string): ListResult => refuse('GROUP_UNKNOWN', unknownGroup(name).message)
 const byId = (members: readonly HostedMember[]): Map<MemberId, HostedMember> => new Map(members.map((member) => [member.id, member]))
 
@@ -93,6 +111,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
   #groups = new Map<string, ListedGroup>()
   #staged = new Map<MemberId, HostedMember>()
   #retired = new Map<MemberId, HostedMember>()
+  #removals: readonly Removal[] = []
 
   get groups(): ReadonlyMap<string, ListedGroup> {
     return this.#groups
@@ -107,6 +126,11 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     return this.#retired
   }
 
+  /** Returns the name of one of these hosts whose removal has begun. */
+  leaving(hostIds: readonly MemberId[]): string | undefined {
+    return this.#removals.find((removal) => removal.hostIds.some((id) => hostIds.includes(id)))?.host
+  }
+
   apply(batch: readonly AppliedCommand[]): ListResult[] {
     const results = batch.map(({ command }) => this.#run(decodeJson(command) as ListCommand))
     this.onChange()
@@ -118,7 +142,12 @@ export class GroupList implements StateMachine<ListResult, void, void> {
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    const state: Snapshot = { groups: [...this.#groups.values()], staged: [...this.#staged.values()], retired: [...this.#retired.values()] }
+    const state: Snapshot = {
+      groups: [...this.#groups.values()],
+      staged: [...this.#staged.values()],
+      retired: [...this.#retired.values()],
+      removals: this.#removals,
+    }
     return (async function* () {
       yield encodeJson(state)
     })()
@@ -127,14 +156,23 @@ export class GroupList implements StateMachine<ListResult, void, void> {
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const writer = new ByteWriter()
     for await (const chunk of chunks) writer.raw(chunk)
-    const { groups = [], staged = [], retired = [] } = (writer.length === 0 ? {} : decodeJson(writer.view())) as Partial<Snapshot>
+    const {
+      groups = [],
+      staged = [],
+      retired = [],
+      removals = [],
+    } = (writer.length === 0 ? {} : decodeJson(writer.view())) as Partial<Snapshot>
     this.#groups = new Map(groups.map((group) => [group.name, group]))
     this.#staged = byId(staged)
     this.#retired = byId(retired)
+    this.#removals = removals
     this.onChange()
   }
 
   #run(command: ListCommand): ListResult {
+    const leaving = this.leaving(command.hostIds ?? [])
+    if (leaving !== undefined)
+      return refuse('MEMBER_UNKNOWN', `the host ${leaving} is being removed`, 'If removeHost has failed, call it again.')
     switch (command.type) {
       case 'create':
         if (this.#groups.has(command.name)) return refuse('GROUP_EXISTS', `there is a group ${JSON.stringify(command.name)} already`)
@@ -157,9 +195,25 @@ export class GroupList implements StateMachine<ListResult, void, void> {
       case 'forget':
         this.#retired.delete(command.id)
         return {}
+      case 'beginRemoval':
+        return this.#beginRemoval(command.removal)
+      case 'cancelRemoval':
+        this.#removals = this.#removals.filter(({ id }) => id !== command.id)
+        return {}
       default:
         return unreachable(command)
     }
+  }
+
+  #beginRemoval(removal: Removal): ListResult {
+    const [group, ...others] = [...this.#groups.values()].filter(({ votes }) => votes.flat().some(({ host }) => host === removal.host))
+    if (group === undefined) {
+      this.#removals = [...this.#removals, removal]
+      return {}
+    }
+    const more = others.length > 0 ? ` and of ${others.length} more` : ''
+    const hint = 'Move or delete its groups first. A group can be moved from a host that is down.'
+    return refuse('INVALID', `${removal.host} still has a member of the group ${JSON.stringify(group.name)}${more}`, hint)
   }
 
   #add({ name, id, members }: Extract<ListCommand, { readonly members: unknown }>, founders: readonly HostedMember[]): ListResult {

@@ -6,7 +6,7 @@ import type { MemberPorts, ReplicaSettings } from '../member/options.js'
 import { changesAtLeader } from '../member/leader-calls.js'
 import type { Clock } from '../ports/clock.js'
 import type { StateMachine } from '../ports/state-machine.js'
-import type { Transport } from '../ports/transport.js'
+import type { Transport, TransportHandlers } from '../ports/transport.js'
 import { retryCall } from '../replica/calls/retry.js'
 import type { Replica } from '../replica/replica.js'
 import { ManualClock } from '../testing/memory/manual-clock.js'
@@ -72,7 +72,7 @@ async function runMember(
     },
     change: (changes, call) => lifecycle.front.change(changes, call),
     closed: lifecycle.stopped,
-    close: (options) => lifecycle.close(options),
+    close: async (options) => void (await Promise.all([lifecycle.front.replica.close(options), lifecycle.close({})])),
   }
 }
 
@@ -87,6 +87,7 @@ export class TestHost {
   /** The memory file system does not list directories. */
   readonly #roots = new Set<string>()
   #kill = (): void => undefined
+  #handlers: TransportHandlers | undefined
 
   constructor(hosts: TestHosts, name: string, id: MemberId) {
     this.#hosts = hosts
@@ -115,7 +116,7 @@ export class TestHost {
     const own = {
       identity: { clusterId: 1, memberId: id },
       members: founders.some((founder) => founder.id === id) ? founders : [],
-      network: link.share({ ...link.network, createTransport: () => (transport = network.transport(id)) }),
+      network: link.share({ ...link.network, createTransport: () => (transport = this.#keepHandlers(network.transport(id))) }),
       storage: { segmentBytes: 64 * 1024 },
     }
     const listMember = await runMember({ ...ports, ...own }, () => ({ stateMachine: list, exactlyOnce: LIST_RESULTS }))
@@ -132,6 +133,19 @@ export class TestHost {
         runMember({ ...ports, ...member }, () => ({ ...settings, stateMachine: byteList(name), exactlyOnce: true }), onReplica),
       removeDirectory: (path) => this.removeFiles(path, fileSystem),
     })
+  }
+
+  #keepHandlers(transport: Transport): Transport {
+    const start = transport.start.bind(transport)
+    transport.start = (handlers) => start((this.#handlers = handlers))
+    return transport
+  }
+
+  /** Stops gracefully. The other hosts see the connections end, which the memory network does not report. */
+  async close(): Promise<void> {
+    await this.groups.close()
+    await this.listMember.close({ transferLeadership: true })
+    for (const other of this.#hosts.all) if (other !== this) other.#handlers?.onPeerState?.(this.id, false)
   }
 
   /** Stops at once. With `losesPower`, what was not synced is lost. */

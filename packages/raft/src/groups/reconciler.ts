@@ -7,6 +7,7 @@
  *   has a successor         -> the group's leader changes the configuration, and then settles the move
  *   staged, not by this run -> abandon it
  *   retired                 -> close it, delete the directory, and have the list forget it
+ *   on a removed host       -> any host has the list forget it
  */
 import { BalsaError, messageOf } from '@balsa/util/internal'
 import { asMemberId, type MemberId } from '../base/types.js'
@@ -85,8 +86,13 @@ export class Reconciler<Opened extends OpenedMember> {
   /** Changes the list. Throws the list's refusal, or the errors of `propose`. */
   async record(command: ListCommand, call: CallOptions = STEP): Promise<ListResult> {
     const { result } = await this.#ports.listReplica().propose(encodeJson(command), call)
-    if (result.refusal !== undefined) throw new BalsaError(result.refusal.code, result.refusal.message)
+    if (result.refusal !== undefined) throw new BalsaError(result.refusal.code, result.refusal.message, result.refusal)
     return result
+  }
+
+  hostNames(): string[] {
+    const { members } = this.#ports.listReplica().status().configuration
+    return [...new Set(members.map(({ name }) => name))]
   }
 
   newMember(host: string): HostedMember {
@@ -120,7 +126,22 @@ export class Reconciler<Opened extends OpenedMember> {
       if (host === name && !this.staging.has(id)) this.#step('abandon', id, () => this.record({ type: 'abandon', id }))
     for (const { id, host } of list.retired.values())
       if (host === name && !this.#steps.has(`create ${id}`)) this.#step('delete', id, () => this.#delete(id))
+    this.#forgetRemovedHosts()
     this.#afterPass()
+  }
+
+  #forgetRemovedHosts(): void {
+    const { list, link } = this.#ports
+    // The link knows a host until its removal is committed.
+    const isRemoved = (host: string): boolean => link.hostNamed(host) === undefined && !this.hostNames().includes(host)
+    for (const { id, host } of [...list.staged.values(), ...list.retired.values()]) {
+      if (!isRemoved(host)) continue
+      this.#step('forget', id, async () => {
+        // During a repair, the configuration may be older than the list.
+        await this.#ports.listReplica().waitFor('caught-up', STEP)
+        if (isRemoved(host)) await this.record({ type: list.staged.has(id) ? 'abandon' : 'forget', id })
+      })
+    }
   }
 
   #keep(group: ListedGroup, member: HostedMember, isLast: boolean): void {

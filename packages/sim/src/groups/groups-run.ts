@@ -172,7 +172,7 @@ export class GroupsRun {
     this.#users.places = this.#users.places.filter((name) => name !== `m${id}`)
     await this.#insist(async (host) => {
       await this.#vacate(host)
-      await host.call(CALL_MS, (groups, limit) => groups.requireUnused(`m${id}`, limit))
+      await host.call(CALL_MS, (groups, limit) => groups.removeHost(`m${id}`, limit, () => Promise.resolve()))
     })
     await this.#changeList([{ type: 'remove', id }], (ids) => !ids.includes(id))
     this.#last.out = true
