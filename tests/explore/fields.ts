@@ -209,6 +209,7 @@ const STATE: Field = {
     timeMs: CLUSTER_TIME,
     reported: HANDOVER,
     prefersBetterLeaders: HANDOVER,
+    preferredLeaders: HANDOVER,
     backoff: HANDOVER,
     pendingTransfer: TRANSFER,
     $restoredTerm: 'value',
