@@ -209,7 +209,7 @@ const STATE: Field = {
     timeMs: CLUSTER_TIME,
     reported: HANDOVER,
     prefersBetterLeaders: HANDOVER,
-    preferredLeaders: HANDOVER,
+    preferredLeaders: { leftOut: 'It is empty unless the driver names preferred leaders, and no search does.' },
     backoff: HANDOVER,
     pendingTransfer: TRANSFER,
     $restoredTerm: 'value',
