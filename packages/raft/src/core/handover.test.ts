@@ -126,3 +126,25 @@ describe('preferred leaders', () => {
     expect(survey(preferring([...preferred]), { 2: {}, 3: { health: third } })).toEqual(targets)
   })
 })
+
+it.each([
+  { respondsDuringSurvey: true, targets: [] },
+  { respondsDuringSurvey: false, targets: [2] },
+])('hands over to $targets for a silent member that only a peer has reached (responded meanwhile: $respondsDuringSurvey)', (given) => {
+  const node = new IsolatedCore({ checkQuorum: false }).lead()
+  const respond = (id: number): void => node.receive({ ...heartbeatAnswer(id, node.core.term), health: 'healthy' } as Message)
+  const pass = (ms: number): void => {
+    for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 50) {
+      node.tick(50)
+      respond(2)
+    }
+  }
+  node.receive(ackFrom(2, node.core.term, node.core.lastIndex))
+  pass(1500)
+  const reports = new Map([1, 2].map((id) => [asMemberId(id), { reached: ALL.slice(0, id + 1), hasSpace: true }]))
+  node.core.reportSurvey({ beganMs: node.nowMs, reports })
+  pass(100)
+  if (given.respondsDuringSurvey) respond(3)
+  pass(1600)
+  expect([...new Set(node.outbox().flatMap(({ type, to }) => (type === 'timeoutNow' ? [to] : [])))]).toEqual(given.targets)
+})

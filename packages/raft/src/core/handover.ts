@@ -68,7 +68,9 @@ export function peerStandings(state: CoreState, { peers }: Leadership, survey: S
 export function ownStanding(state: CoreState, { peers }: Leadership, survey: Survey | null): Standing {
   const { id, health, log } = state
   const heard = peers.filter((peer) => !isSilent(state, peer))
-  const reached = [id, ...heard.map((peer) => peer.id), ...(survey?.reports.get(id)?.reached ?? [])]
+  // A member that comes and goes may have responded to a peer's ping, but not to this leader's, which was sent a moment earlier.
+  const duringSurvey = survey?.reports.has(id) === true ? peers.filter((peer) => peer.lastContactMs >= survey.beganMs) : []
+  const reached = [id, ...[...heard, ...duringSurvey].map((peer) => peer.id), ...(survey?.reports.get(id)?.reached ?? [])]
   // A handover would abort the snapshot that another peer is receiving, and the end of that transfer frees space.
   const hasSpace = heard.some(({ snapshot }) => snapshot?.phase === 'sending') || !heard.some(({ snapshot }) => snapshot?.lacksSpace)
   const priority = priorityOf(state, id)

@@ -23,6 +23,21 @@ describe('a lost connection to the leader', () => {
     expect(cluster.core(2).term).toBe(2)
   })
 
+  it.each([2, 3])('member %i is elected within one heartbeat if it is the next preferred leader', (next) => {
+    const cluster = new TestCluster(3)
+    cluster.elect(1)
+    for (const id of [1, 2, 3]) cluster.core(id).preferLeaders([1, next, 5 - next].map(asMemberId))
+    cluster.advance(50)
+    cluster.settle()
+    cluster.crash(1)
+    for (const id of [2, 3]) cluster.step(id, lost(1))
+    for (let ms = 0; ms < 50; ms++) {
+      cluster.advance(1)
+      cluster.settle()
+    }
+    expect(cluster.core(next).role).toBe('leader')
+  })
+
   it('the leader and term stay the same if only one follower loses the connection', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
