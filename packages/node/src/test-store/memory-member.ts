@@ -52,6 +52,8 @@ export async function startMemoryMember(maxTxnOperations: number, wallMs: () => 
         version: VERSION,
         maxTxnOperations,
         divergenceCheckMs: null,
+        // The clock is frozen, so any wait would last until the test advances it.
+        renewalWaitMs: 0,
         maxHistoryAgeMs: MAX_HISTORY_AGE_MS,
       }
       const service = new MemberService({ ...member, ...settings, replica, machine, metrics })
@@ -74,6 +76,8 @@ export async function startMemoryMember(maxTxnOperations: number, wallMs: () => 
     // Disable the timeout, which has no meaning on a frozen clock.
     manage: (request) => manage({ ...viewOf(service), metrics }, { ...request, timeoutMs: Infinity }),
     async expire() {
+      // Run the timers that are due first. One gives a deadline to the leases whose renewals have paused.
+      await SkippingClock.idle(clock)
       do await replica.propose(encodeCommand({ type: 'advance' }))
       while ((machine.advanceAtMs ?? Infinity) <= machine.timeMs)
       // Revoke the leases that have exactly 0 ms left. They would expire 1 ms later, but this clock stands still until the next `advance`.

@@ -68,6 +68,32 @@ it('conflicting updates, renewals and large writes finish without advancing the 
   await expect(store.put('large', new Uint8Array(2_000_000))).rejects.toMatchObject({ code: 'TOO_LARGE' })
 })
 
+it.each([[[4999]], [[100, 4899]], [[4900, 99]]])(
+  'a lease that was renewed often ends exactly after its TTL, in steps of %j ms',
+  async (steps) => {
+    await using store = await testStore()
+    const { id } = await store.grantLease(5000)
+    await store.put('key', '', { lease: id })
+    for (let renewals = 0; renewals < 3; renewals++) {
+      await store.advance(100)
+      await store.keepLeaseAlive(id)
+    }
+    for (const ms of steps) await store.advance(ms)
+    expect(await store.leaseInfo(id)).toMatchObject({ remainingMs: 1 })
+    await store.advance(1)
+    expect(await store.get('key')).toBeNull()
+  },
+)
+
+it('a lease that was renewed often has ended after one long step', async () => {
+  await using store = await testStore()
+  const { id } = await store.grantLease(5000)
+  await store.put('key', '', { lease: id })
+  await store.keepLeaseAlive(id)
+  await store.advance(5000)
+  expect(await store.get('key')).toBeNull()
+})
+
 it('test stores are independent of each other, and support management calls', async () => {
   await using one = await testStore()
   await using other = await testStore()

@@ -20,7 +20,7 @@ import { TIME_OFFSET } from '@balsa/raft/internal'
 import type { ServiceSettings } from '../service-options.js'
 import type { StoreCallOptions } from './member-store.js'
 
-export type LeaseSettings = Pick<ServiceSettings, 'replica' | 'machine' | 'clock' | 'electionTimeoutMs'>
+export type LeaseSettings = Pick<ServiceSettings, 'replica' | 'machine' | 'clock' | 'electionTimeoutMs' | 'renewalWaitMs'>
 
 export type Renewal = Extract<Command, { readonly type: 'leaseRevoke' | 'leaseKeepAlive' }>
 

@@ -27,8 +27,6 @@ import { RenewalBatches } from './renewal-batches.js'
 const RENEW = 'renewLeases'
 const TIMES = 'leaseTimes'
 const LEASE_BYTES = 8
-/** A log entry costs every member an fsync, so it is worth waiting this long for another renewal. */
-const QUIET_MS = 3
 
 type Replicate = (command: Command, options: WriteOptions) => Promise<CommandResult>
 
@@ -50,12 +48,12 @@ export class LeaseRenewals {
   readonly #calls = new Set<(error: BalsaError) => void>()
 
   constructor(settings: LeaseSettings, replicate: Replicate) {
-    const { replica, clock } = settings
+    const { replica, clock, renewalWaitMs } = settings
     this.#settings = settings
     this.#replicate = replicate
     this.#keeper = new LeaseKeeper(settings)
     this.#toLeader = new RenewalBatches(clock, (batch) => this.#confirm(batch))
-    this.#toLog = new RenewalBatches(clock, (batch) => Promise.all(groupsOf(batch).map((group) => this.#log(group))), QUIET_MS)
+    this.#toLog = new RenewalBatches(clock, (batch) => Promise.all(groupsOf(batch).map((group) => this.#log(group))), renewalWaitMs)
     this.#subscriptions = [
       replica.handlePeerCalls(RENEW, async (bytes) => encodeTimes(await this.#keeper.renew(decodeList(bytes, readRenewal), this.#soon))),
       replica.handlePeerCalls(TIMES, async (bytes) => encodeTimes(await this.#keeper.remaining(decodeList(bytes, readLease), this.#soon))),
