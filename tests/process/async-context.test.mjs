@@ -109,7 +109,7 @@ const TEST_CLUSTER_CALLBACKS = {
 /** Callbacks outside the tables. */
 const OTHERS = [
   // The tests below check these options.
-  /^(Logger|GivenMigration|Definition\.(commands|migrations)|NodeReplicaOptions\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
+  /^(Logger|GivenMigration|Definition\.(commands|migrations)|(NodeReplica|Host)Options\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
   /^(DiskTestOptions\.(open|fingerprint)|DiskMachineFixture\.open|Replica\.onSnapshotFailure\.listener)$/,
   // The parts of a state machine, which only the member's own loops call.
   /^(StateMachine|DiskStateMachine|DiskState|ResultCodec|DurableState|StateTransfer|IncomingState|SharedState)\./,
