@@ -18,7 +18,7 @@ const user = () => storage.getStore()?.name
 const as = (name, run) => storage.run({ name }, run)
 const eventually = (what, holds) => until(async () => (await holds()) || undefined, { what, timeoutMs: 30_000 })
 // Frameworks load modules during the first request that needs them.
-const { connect, diskMachineConformance, openStore, Replica, replicate, testCluster, testStore } = as('loader', () =>
+const { connect, diskMachineConformance, Host, openStore, Replica, replicate, testCluster, testStore } = as('loader', () =>
   createRequire(import.meta.url)('balsa'),
 )
 
@@ -281,6 +281,17 @@ test('Replica: the state machine sees no context, and callbacks that of their ca
   await checkAll(REPLICA_CALLBACKS, replicas)
   await checkCallback('a function as a query', (spy) => replicas[0].read(spy))
   assert.deepEqual([[...given], [...applied]], [['opener'], [undefined]])
+})
+
+test("Host: a group's machine is made in the opener's context, and runs in none", LIMIT, async (context) => {
+  const { directory, members, keep } = await site(context)
+  const [given, applied] = [new Set(), new Set()]
+  const stateMachine = () => given.add(user()) && machineFor(applied)
+  const options = { id: 'a', hosts: { a: members.a }, insecure: true, dataDir: directory, stateMachine, exactlyOnce: true }
+  const host = keep(await as('opener', () => Host.open({ ...options, logger: loggerTo(given) })))
+  await other(() => host.create('acme'))
+  await other(async () => (await host.group('acme')).propose(Uint8Array.of(1)))
+  assert.deepEqual({ given: [...given], applied: [...applied] }, { given: ['opener'], applied: [undefined] })
 })
 
 test('testCluster follows the same rule', LIMIT, async () => {
