@@ -92,6 +92,7 @@ export async function deployCluster({ name, command, directory: cwd, size, keys,
       const { code, out, err } = await execute(join(cwd, 'load'), flags, { cwd, timeoutMs: 400_000 + 1000 * seconds })
       if (code !== 0) throw new Error(`${workload} failed on ${name}: ${err.slice(-1000)}`)
       const { ops, seconds: took, p99, errors } = JSON.parse(out)
+      if (errors > 0) console.error(`${workload} on ${name}: ${err.slice(-1000).trim()}`)
       await sleep(SETTLE_MS)
       return { rate: ops / took, p99, errors, cpuUs: (1000 * (cpuMs() - before)) / ops, memoryMiB: Math.max(...pids.map(anonymousMiB)) }
     },
