@@ -2,7 +2,7 @@
 /**
  * npm run explore: visits every state that the Raft core can reach within a scenario's bounds, and checks Raft's safety properties in each,
  * and progress from each state of a snapshot scenario.
- * It then plants the scenario's mutants, each of which must cause a violation. See docs/search.md.
+ * It then plants the scenario's mutants, each of which must cause a violation. See docs/simulation.md.
  *
  *   --all            the large scenarios too (default: the small ones, which are part of test:full)
  *   --only A,B       these scenarios
@@ -74,7 +74,7 @@ function report(isGood, text) {
 
 /** A change of the core can push steps beyond the bounds, and so shrink a search unnoticed. @param {string} name */
 function documentedStates(name) {
-  const manual = readFileSync(new URL('../docs/search.md', import.meta.url), 'utf8')
+  const manual = readFileSync(new URL('../docs/simulation.md', import.meta.url), 'utf8')
   return new RegExp(`^\\| \`${name}\` .* \\| ([\\d,]+) \\|`, 'm').exec(manual)?.[1]
 }
 
@@ -90,7 +90,7 @@ function explore({ name, start, bounds, mutants }) {
   } else if (flags.table) {
     console.log(`| \`${name}\` | ${start} | ${describeBounds(bounds)} | ${states} | ${mutants.join(', ')} |`)
   } else if (flags.mutant === undefined && states !== documentedStates(name)) {
-    report(false, `${name}: holds in ${states} states, but docs/search.md gives ${documentedStates(name)}. If that is intended, update it.`)
+    report(false, `${name}: holds in ${states} states, but docs/simulation.md gives ${documentedStates(name)}. If that is intended, update it.`)
   } else {
     report(true, `${name}: holds in all ${states} states (${seconds(performance.now() - startMs)})`)
   }

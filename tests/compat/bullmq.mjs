@@ -1,5 +1,5 @@
 // @ts-check
-/** Runs every row and recipe of docs/bullmq.md on BullMQ with Valkey, and on Balsa. */
+/** Runs every row and recipe of "Coming from BullMQ" in docs/redis.md on BullMQ with Valkey, and on Balsa. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -28,7 +28,8 @@ export async function prepare(directory) {
 
 /** Returns the first cell of each table row, and the heading of each section that has no table. */
 function claimsOfPage() {
-  const [, ...sections] = readFileSync(join(root, 'docs/bullmq.md'), 'utf8').split(/^## /m)
+  const [, part = ''] = readFileSync(join(root, 'docs/redis.md'), 'utf8').split(/^## Coming from BullMQ$/m)
+  const [, ...sections] = part.split(/^### /m)
   return sections.flatMap((section) => {
     const rows = [...section.matchAll(/^\| (.*?) \|/gm)].map(([, cell]) => cell)
     return rows.length > 0 ? rows.slice(1) : section.split('\n', 1)

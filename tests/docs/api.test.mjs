@@ -68,11 +68,11 @@ async function library(t) {
 }
 
 for (const kind of ['embedded', 'balsa', 'etcd']) {
-  test(`runs the examples of store.md and keyv.md: ${kind}`, async (t) => {
+  test(`runs the examples of store.md and of Keyv: ${kind}`, async (t) => {
     const { api, remote } = await library(t)
     const store = await (kind === 'embedded' ? api.openStore({ dataDir: newDirectory() }) : remote(kind))
     await evaluate(codeOf('docs/store.md', 'js'), { store, equal: assert.deepEqual })
-    assert.deepEqual((await evaluate(codeOf('docs/keyv.md', 'js'), { store })).logged, [{ admin: true }])
+    assert.deepEqual((await evaluate(codeOf('docs/adapters.md#keyv', 'js'), { store })).logged, [{ admin: true }])
   })
 }
 
@@ -87,15 +87,15 @@ test('runs the examples of socket-io.md', async (t) => {
   assert.equal(await store.stopped, null)
 })
 
-test('runs the examples of adapters.md and rate-limits.md', async (t) => {
+test('runs the examples of sessions and rate limits in adapters.md', async (t) => {
   const { api } = await library(t)
   const [store, secret] = [await api.openStore({ dataDir: newDirectory() }), 's'.repeat(32)]
   const { express, fastify } = await evaluate(`export const [express, fastify] = [require('express'), require('fastify')()]`)
   const app = express()
   const httpServer = createServer(app)
   await evaluate(codeOf('docs/adapters.md#a-fixed-lifetime', 'js'), { store, secret, app })
-  for (const code of [codeOf('docs/adapters.md#sessions', 'js'), codeOf('docs/rate-limits.md', 'js')])
-    await evaluate(code, { store, secret, app, fastify })
+  const limits = codeOf('docs/adapters.md#rate-limits', 'js') + codeOf('docs/adapters.md#blocks', 'js')
+  for (const code of [codeOf('docs/adapters.md#sessions', 'js'), limits]) await evaluate(code, { store, secret, app, fastify })
   await evaluate(`${codeOf('docs/adapters.md#history-and-backups', 'js')}\nawait store.close()`, { dataDir: newDirectory() })
   t.after(() => httpServer.close())
   app.get(['/', '/admin', '/api'], (/** @type {any} */ request, /** @type {any} */ response) =>
@@ -112,10 +112,10 @@ test('runs the examples of adapters.md and rate-limits.md', async (t) => {
   assert.equal(await countOf('admin-sessions/'), 1)
 })
 
-test('runs the example of etcd-client.md', async (t) => {
+test('runs the etcd example of connect.md', async (t) => {
   const { local, remote } = await library(t)
   await remote()
-  assert.match((await evaluate(local(codeOf('docs/etcd-client.md', 'js')))).logged.join(' '), /^3\.\S+ \d+$/)
+  assert.match((await evaluate(local(codeOf('docs/connect.md#using-the-client-with-etcd', 'js')))).logged.join(' '), /^3\.\S+ \d+$/)
 })
 
 test('runs the replicate examples of replicate.md and the README', async (t) => {

@@ -85,11 +85,11 @@ async function recipe(t, code, scope) {
   return { store, queue, ...(await evaluate(code, { store, queue, ...scope })) }
 }
 
-test('the first example of bullmq.md sends a mail after a minute', async () => {
-  assert.deepEqual(await runForADay(codeOf('docs/bullmq.md', 'js', 0)), [{ to: 'ann@example.com' }])
+test('the first example for BullMQ in redis.md sends a mail after a minute', async () => {
+  assert.deepEqual(await runForADay(codeOf('docs/redis.md#coming-from-bullmq', 'js', 0)), [{ to: 'ann@example.com' }])
 })
 
-test('the rate limit of bullmq.md starts 100 jobs a minute, in order, and a job that waits can be cancelled', async (t) => {
+test('the rate limit of redis.md starts 100 jobs a minute, in order, and a job that waits can be cancelled', async (t) => {
   const [sent, clock] = [/** @type {number[]} */ ([]), new EventEmitter()]
   let nowMs = 0
   /** @type {(ms: number, value: null, options: { signal: AbortSignal }) => Promise<unknown>} */
@@ -98,7 +98,7 @@ test('the rate limit of bullmq.md starts 100 jobs a minute, in order, and a job 
     return once(clock, 'minute', options)
   }
   const scope = { Date: { now: () => nowMs }, require: () => ({ setTimeout }), send: (/** @type {number} */ n) => sent.push(n) }
-  const { store, queue } = await recipe(t, codeOf('docs/bullmq.md#rate-limit', 'js'), scope)
+  const { store, queue } = await recipe(t, codeOf('docs/redis.md#rate-limit', 'js'), scope)
   const numbers = Array.from({ length: 110 }, (_, n) => n)
   const [slept] = await Promise.all([once(clock, 'sleep'), ...numbers.map((n) => queue.add(n, { group: 'g', once: `k${n}` }))])
   assert.deepEqual([slept, sent], [[60_000], numbers.slice(0, 100)])
@@ -109,11 +109,11 @@ test('the rate limit of bullmq.md starts 100 jobs a minute, in order, and a job 
   assert.deepEqual(sent, numbers.toSpliced(100, 1))
 })
 
-test('the retry of bullmq.md waits as long as the response says, and keeps the order of a group', async (t) => {
+test('the retry of redis.md waits as long as the response says, and keeps the order of a group', async (t) => {
   const sent = /** @type {string[]} */ ([])
   const send = (/** @type {string} */ name) =>
     new Response(null, { status: sent.push(name) === 1 ? 429 : 200, headers: { 'retry-after': '7' } })
-  const { store } = await recipe(t, codeOf('docs/bullmq.md#retry-after', 'js'), { send })
+  const { store } = await recipe(t, codeOf('docs/redis.md#retry-after', 'js'), { send })
   for (const name of ['paid', 'refunded']) await store.queue('calls').add(name, { group: 'order' })
   await store.advance(6999)
   assert.deepEqual(sent, ['paid'])
@@ -121,8 +121,8 @@ test('the retry of bullmq.md waits as long as the response says, and keeps the o
   assert.deepEqual(sent, ['paid', 'paid', 'refunded'])
 })
 
-test('the watcher of bullmq.md sees progress and the result', async (t) => {
+test('the watcher of redis.md sees progress and the result', async (t) => {
   const encode = (/** @type {string} */ _, /** @type {(percent: number) => Promise<unknown>} */ report) => report(50).then(() => 'film.mp4')
-  const { logged } = await recipe(t, codeOf('docs/bullmq.md#progress-and-results', 'js'), { encode })
+  const { logged } = await recipe(t, codeOf('docs/redis.md#progress-and-results', 'js'), { encode })
   assert.deepEqual(logged, [{ percent: 50 }, { url: 'film.mp4' }])
 })

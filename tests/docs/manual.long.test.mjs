@@ -155,7 +155,8 @@ test('operate a three-member cluster as the manual describes', async (t) => {
   await t.test('migration', async () => {
     await run('balsad --listen-client-urls http://10.0.1.1:2379,http://10.0.1.2:2379 --listen-peer-urls http://10.0.1.1:2380 &')
     // Delete the expiring keys first, because an expiry during the comparison would count as a write to the source.
-    await run(`balsactl del token || true; balsactl del config/mode || true; ${codeOf('docs/migrate.md', 'sh').trim()} &`)
+    const migrate = codeOf('docs/etcd-compatibility.md#migrating-between-clusters', 'sh').trim()
+    await run(`balsactl del token || true; balsactl del config/mode || true; ${migrate} &`)
     await shows(/everything is copied; following/)
     assert.match(await run('kill -INT $!; wait $!'), /both are equal/)
     await run('balsactl --endpoints 10.0.1.2:2379 get greeting # prints hello')
@@ -180,7 +181,7 @@ test('the example of testing.md passes under Vitest', async (t) => {
   assert.match(await run(`"${tool('vitest')}" run`), /Tests +\d+ passed/)
 })
 
-test("Nest's cache module keeps its entries in the store, as keyv.md shows", async (t) => {
+test("Nest's cache module keeps its entries in the store, as adapters.md shows", async (t) => {
   const nest = mkdtempSync(join(tmpdir(), 'balsa-nest-'))
   t.after(() => rmSync(nest, { recursive: true, force: true }))
   const packages = ['@nestjs/common@12.6.3', '@nestjs/core@12.6.3', '@nestjs/cache-manager@12.0.5', 'cache-manager@7.2.9', 'keyv@5.6.0']
@@ -189,7 +190,7 @@ test("Nest's cache module keeps its entries in the store, as keyv.md shows", asy
   const program = `import { CACHE_MANAGER } from '@nestjs/cache-manager'
     import { NestFactory } from '@nestjs/core'
     const store = require('balsa').testStore()
-    ${codeOf('docs/keyv.md#nestjs', 'ts')}
+    ${codeOf('docs/adapters.md#keyv-in-nestjs', 'ts')}
     const app = await NestFactory.createApplicationContext(cacheModule, { logger: false, abortOnError: false })
     await app.get(CACHE_MANAGER).set('ann', { admin: true })
     console.log(await app.get(CACHE_MANAGER).get('ann'), (await (await store).range({ prefix: 'keyv/cache/' })).count)

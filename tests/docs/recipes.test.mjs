@@ -48,9 +48,9 @@ test('the config and presence recipes follow changes', async (t) => {
   const { store, run } = await application(t)
   const [used, lists] = [new Set(), new Set()]
   await store.put('config/limits', '1')
-  await run(codeOf('docs/recipes/config.md#plain-nodejs', 'js'), { validate: Number, use: used.add.bind(used) })
+  await run(codeOf('docs/recipes/mirrors.md#live-configuration', 'js'), { validate: Number, use: used.add.bind(used) })
   const show = (/** @type {string[]} */ names) => lists.add(names.join())
-  await run(codeOf('docs/recipes/presence.md#plain-nodejs', 'js'), { name: 'ann', show })
+  await run(codeOf('docs/recipes/mirrors.md#a-presence-list', 'js'), { name: 'ann', show })
   await Promise.all([store.put('config/limits', '2'), store.delete('presence/ann'), store.put('presence/bob', '')])
   assert.deepEqual(
     [[...used], [...lists]],
@@ -65,7 +65,7 @@ test('the cache recipe loads an entry once for all instances, and falls back to 
   const { store, run } = await application(t)
   const rows = new Map([['tea', { price: 3 }]])
   const database = { loadProduct: t.mock.fn((/** @type {string} */ id) => rows.get(id)), saveProduct: rows.set.bind(rows) }
-  const start = () => run(`${codeOf('docs/recipes/cache.md', 'js')}\nexport { mirror }`, { database })
+  const start = () => run(`${codeOf('docs/recipes/mirrors.md#a-cache', 'js')}\nexport { mirror }`, { database })
   const [one, other] = [await start(), await start()]
   const both = (/** @type {any} */ { getProduct }) => Promise.all([getProduct('tea'), getProduct('none')])
   assert.deepEqual(await both(one), [{ price: 3 }, null])
@@ -88,9 +88,9 @@ test('the Express routes serve config, leader-only requests and presence', async
   const [lead, lease] = [await store.election('mailer').campaign('a'), await store.lease(60_000)]
   const config = await store.namespace('config/').json().mirror()
   await store.put('config/limits', '{"rps":5}')
-  await run(codeOf('docs/recipes/config.md#express-and-fastify', 'js'), { config })
+  await run(codeOf('docs/recipes/mirrors.md#configuration-in-a-web-server', 'js'), { config })
   await run(codeOf('docs/recipes/leader.md#express-and-fastify', 'js', 2), { lead })
-  await run(codeOf('docs/recipes/presence.md#express-and-fastify', 'js'), { lease })
+  await run(codeOf('docs/recipes/mirrors.md#connected-users', 'js'), { lease })
   await run("app.request.user = { id: 'ann' }; app.post('/limits', (request, response) => response.json(request.limits))")
   const server = app.listen(0, '127.0.0.1')
   t.after(() => server.close().closeAllConnections())

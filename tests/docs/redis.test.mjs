@@ -36,7 +36,7 @@ test('every call in redis.md gives the stated result', async (t) => {
 test('runs the list of redis.md, which leaves no key behind', async (t) => {
   const store = await testStore()
   t.after(() => store.close())
-  assert.deepEqual((await evaluate(codeOf('docs/redis.md', 'js'), { store })).logged, [['hello', 'bye']])
+  assert.deepEqual((await evaluate(codeOf('docs/redis.md#a-list-that-is-read', 'js'), { store })).logged, [['hello', 'bye']])
   await store.advance(86_460_000)
   assert.equal((await store.range({ prefix: '' })).count, 0)
 })

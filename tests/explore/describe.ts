@@ -1,4 +1,4 @@
-/** States a scenario's bounds in words, for the table in docs/search.md. */
+/** States a scenario's bounds in words, for the table in docs/simulation.md. */
 import { type Bounds, PLAIN, LONG_PAUSE_MS } from './bounds.js'
 
 const counted = (count: number, one: string, several = `${one}s`): string[] => {

@@ -148,7 +148,7 @@ test('presence lists entries beyond the first page', async (context) => {
 test('the presence recipe keeps one key per open tab, and none for a tab that closes before its put completes', async (context) => {
   const store = await storeOf(context)
   const lease = await store.lease(60_000)
-  const recipe = codeOf('docs/recipes/presence.md#express-and-fastify', 'js')
+  const recipe = codeOf('docs/recipes/mirrors.md#connected-users', 'js')
   const app = { get: (/** @type {string} */ _path, /** @type {unknown} */ handler) => handler }
   /** @type {(request: object, response: EventEmitter) => Promise<void>} */
   const handle = runInNewContext(recipe, { app, store, lease, randomUUID })

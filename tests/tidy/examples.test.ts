@@ -11,10 +11,10 @@ const NOT_RUN: readonly (readonly [place: string, language: string, reason: stri
   ['README.md', 'sh', 'needs the tarball; tests/release/install.long.test.mjs takes the same steps', 1],
   ['README.md', 'sh', SUITE_COMMANDS],
   ['CONTRIBUTING.md', 'sh', SUITE_COMMANDS],
-  ['docs/lab.md', 'sh', SUITE_COMMANDS],
-  ['docs/search.md', 'sh', SUITE_COMMANDS],
+  ['docs/simulation.md#deterministic-simulation', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md#mutants', 'sh', SUITE_COMMANDS],
-  ['docs/simulation.md', 'sh', SUITE_COMMANDS],
+  ['docs/simulation.md#exhaustive-search', 'sh', SUITE_COMMANDS],
+  ['docs/simulation.md#course-suites', 'sh', SUITE_COMMANDS],
   ['docs/deployment.md#systemd', 'sh', 'needs systemd'],
 ]
 

@@ -13,7 +13,7 @@ import { processWarning, SecretAccess } from './secret-access.js'
 export interface ConnectOptions {
   /** Client addresses of one or more members, for example `127.0.0.1:2379`. */
   readonly endpoints: readonly string[]
-  /** Default `balsa`. `etcd` uses the etcd v3 API, which etcd and Balsa both serve; see docs/etcd-client.md. */
+  /** Default `balsa`. `etcd` uses the etcd v3 API, which etcd and Balsa both serve; see docs/connect.md. */
   readonly protocol?: 'balsa' | 'etcd'
   /** For `https://` endpoints: a custom CA, and a client certificate and key for mTLS. */
   readonly tls?: TlsOptions

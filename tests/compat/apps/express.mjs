@@ -11,7 +11,7 @@ const SECRETS = { BALSA_SECRET: 'b'.repeat(32), SESSION_SECRET: 's'.repeat(32) }
 /** @param {import('./project.mjs').Project} project */
 export async function express(project) {
   await project.install('express@5.3.0', 'express-session@1.19.0', 'express-rate-limit@8.7.6')
-  await project.writeRecipe(codeOf('docs/recipes/express.md', 'js'))
+  await project.writeRecipe(codeOf('docs/recipes/express.md#three-instances', 'js'))
   const ports = await Promise.all(IDS.map(() => pickPort()))
   const start = (/** @type {number} */ at) => project.start(['app.mjs'], { ...SECRETS, ID: IDS[at] ?? '', PORT: String(ports[at]) })
   const instances = IDS.map((_, at) => start(at))

@@ -16,7 +16,7 @@ function hasEnded(pid) {
 /** @param {import('./project.mjs').Project} project */
 export async function nodeCluster(project) {
   await project.install('express@5.3.0', 'express-session@1.19.0', 'express-rate-limit@8.7.6')
-  await project.writeRecipe(codeOf('docs/recipes/cluster.md', 'js'))
+  await project.writeRecipe(codeOf('docs/recipes/express.md#commonjs-and-nodecluster', 'js'))
   const primary = project.start(['primary.cjs'], { SESSION_SECRET: 's'.repeat(32) })
   const pids = new Set()
   let [cookie, count] = ['', 0]

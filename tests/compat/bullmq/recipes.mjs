@@ -37,7 +37,7 @@ export const RECIPES = {
         drained,
       }),
     balsa({ store, queue, drained }) {
-      const code = codeOf('docs/bullmq.md#rate-limit', 'js').replaceAll('60_000', WINDOW_MS).replace('> 100', '> 3')
+      const code = codeOf('docs/redis.md#rate-limit', 'js').replaceAll('60_000', WINDOW_MS).replace('> 100', '> 3')
       return limited({
         add: (n) => queue.add(n, { once: `k${n}`, group: 'g' }),
         start: (send) => evaluate(code, { store, queue, send }),
@@ -63,7 +63,7 @@ export const RECIPES = {
     },
     async balsa({ store, drained }) {
       const { send, times, hasWaited } = refusedOnce()
-      await evaluate(codeOf('docs/bullmq.md#retry-after', 'js'), { store, send })
+      await evaluate(codeOf('docs/redis.md#retry-after', 'js'), { store, send })
       const add = () => store.queue('calls').add(1, { once: 'k', onceMs: 0 })
       const { id } = await add()
       await eventually(() => times.length > 0)
@@ -83,7 +83,7 @@ export const RECIPES = {
       return [...seen, result]
     },
     balsa: async ({ store, queue }) =>
-      (await evaluate(codeOf('docs/bullmq.md#progress-and-results', 'js'), { store, queue, encode })).logged,
+      (await evaluate(codeOf('docs/redis.md#progress-and-results', 'js'), { store, queue, encode })).logged,
     both: [{ percent: 50 }, { url: 'film.mp4' }],
   },
 }

@@ -7,8 +7,8 @@ export const DIFFERENCES = {
   saveAlone: ['adapters.md', "In Express, `save` alone does not change a session's expiry."],
   slowRequest: ['adapters.md', 'Fastify keeps a session through a request that saves it'],
   staysEnded: ['adapters.md', 'A session that has ended is never stored again'],
-  belowZero: ['rate-limits.md', 'Giving a hit back never takes a count below zero.'],
-  earlyRefusal: ['rate-limits.md', 'A client can be refused early'],
-  approximate: ['rate-limits.md', 'Counts are approximate.'],
-  lateReset: ['rate-limits.md', 'A reset reaches the blocks of other instances late.'],
+  belowZero: ['adapters.md', 'Giving a hit back never takes a count below zero.'],
+  earlyRefusal: ['adapters.md', 'A client can be refused early'],
+  approximate: ['adapters.md', 'Counts are approximate.'],
+  lateReset: ['adapters.md', 'A reset reaches the blocks of other instances late.'],
 }
