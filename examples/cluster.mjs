@@ -6,4 +6,6 @@ const secret = process.env.BALSA_SECRET // from `openssl rand -hex 32`, the same
 const store = await openStore({ dataDir: `./data/store-${id}`, id, members, secret })
 process.once('SIGINT', () => void store.close())
 
-console.log('start number', await store.increment('starts')) // replicated and durable
+await store.put('greeting', 'hello') // resolves when a majority has it on disk
+console.log((await store.get('greeting'))?.text()) // sees every earlier write, on any member
+console.log('start number', await store.increment('starts')) // counted exactly once

@@ -52,7 +52,7 @@ const printed = ({ output }, pattern) =>
 /** @param {Wine} wine @param {string} app */
 async function threeInstances(wine, app) {
   const ports = [...(await freePorts(3))]
-  const code = codeOf('README.md', 'js', 1).replace(/\b710\d\b/g, () => String(ports.pop()))
+  const code = codeOf('README.md', 'js', 0).replace(/\b710\d\b/g, () => String(ports.pop()))
   writeFileSync(join(app, 'store.mjs'), `process.env.BALSA_SECRET = 's'.repeat(32)\n${code}`)
   // Run twice: the second round must continue the count after the first round's processes were killed.
   for (const expected of ['123', '456']) {

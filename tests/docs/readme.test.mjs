@@ -1,5 +1,5 @@
 // @ts-check
-/** Runs the README's application and server. */
+/** Runs the Express application of adapters.md, and the README's server. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -11,13 +11,13 @@ import { codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
 import { openTerminal } from './terminal.mjs'
 
-test("the README's application keeps a session, counts requests and runs a job", async (t) => {
+test('the application of adapters.md keeps a session, counts requests and runs a job', async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-readme-'))
   /** @type {(data: unknown) => void} */
   let send = () => undefined
   const sent = new Promise((resolve) => (send = resolve))
   const login = `app.post('/login', (request, response) => response.json((request.session.user = 'ann')))`
-  const code = codeOf('README.md', 'mjs').replace("'./data/web'", 'dataDir').replace('app.listen(3000)', login)
+  const code = codeOf('docs/adapters.md', 'mjs').replace("'./data/web'", 'dataDir').replace('app.listen(3000)', login)
   const { app, store } = await evaluate(`${code}export { app, store }`, { dataDir, console: { log: send } })
   const server = app.listen(0, '127.0.0.1')
   t.after(async () => {

@@ -17,7 +17,7 @@ const snippetFor = (members) => SNIPPET.replace(/(?<=const members = ).*/, JSON.
 
 test("the README's single node keeps its data", LIMIT, async (context) => {
   const { write, start } = await appDirectory(context)
-  write('app.js', codeOf('README.md', 'js', 0))
+  write('app.js', codeOf('README.md#on-one-machine', 'js'))
   for (const visits of ['1', '2']) {
     const app = start(['app.js'])
     assert.equal((await app.prints(/ann (\d)/))[1], visits)
@@ -26,13 +26,14 @@ test("the README's single node keeps its data", LIMIT, async (context) => {
 })
 
 test("the README's cluster snippet runs as three instances, closes cleanly and keeps its data", LIMIT, async (context) => {
-  assert.equal(codeOf('README.md', 'js', 1), SNIPPET)
+  assert.equal(codeOf('README.md', 'js', 0), SNIPPET)
   const { members, write, start } = await appDirectory(context)
   write('app.js', snippetFor(members))
   for (const expected of ['123', '456']) {
     const apps = IDS.map((id) => start(['app.js', id]))
     const numbers = await Promise.all(apps.map(async ({ prints }) => Number((await prints(/start number \D*(\d)/))[1])))
     assert.equal(numbers.sort((a, b) => a - b).join(''), expected)
+    for (const { output } of apps) assert.match(output(), /^hello$/m)
     for (const { child } of apps) child.kill('SIGINT')
     for (const { exited, output } of apps) assert.equal(await exited, 0, output())
   }
