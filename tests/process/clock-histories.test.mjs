@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * The rule for expiry in docs/store.md under histories of the wall clock, on real members. A machine's sleep is a step of the wall clock that the
+ * The expiry rule of docs/store.md under changing wall clocks, on real members. A machine's sleep is a step of the wall clock that the
  * monotonic clock does not take.
  */
 import assert from 'node:assert/strict'
