@@ -90,7 +90,10 @@ function explore({ name, start, bounds, mutants }) {
   } else if (flags.table) {
     console.log(`| \`${name}\` | ${start} | ${describeBounds(bounds)} | ${states} | ${mutants.join(', ')} |`)
   } else if (flags.mutant === undefined && states !== documentedStates(name)) {
-    report(false, `${name}: holds in ${states} states, but docs/simulation.md gives ${documentedStates(name)}. If that is intended, update it.`)
+    report(
+      false,
+      `${name}: holds in ${states} states, but docs/simulation.md gives ${documentedStates(name)}. If that is intended, update it.`,
+    )
   } else {
     report(true, `${name}: holds in all ${states} states (${seconds(performance.now() - startMs)})`)
   }

@@ -197,7 +197,9 @@ export async function rows(checks, redis, store) {
     })
   }
   await checks.check('the list of the page keeps the order of RPUSH', async () => {
-    const { push, last } = await evaluate(`${codeOf('docs/redis.md#a-list-that-is-read', 'js')}\nexport { push, last }`, { store: store.namespace('list/') })
+    const { push, last } = await evaluate(`${codeOf('docs/redis.md#a-list-that-is-read', 'js')}\nexport { push, last }`, {
+      store: store.namespace('list/'),
+    })
     const items = Array.from({ length: 120 }, (_, at) => `item ${at}`)
     const [ours, theirs] = [items.map((item) => push('room', item)), items.map((item) => redis.rpush('room', item))]
     assert.deepEqual(await last('room', 50), await redis.lrange('room', -50, -1))
