@@ -65,6 +65,19 @@ it('snapshot save fails without a quorum and keeps the file, unless a stale copy
   expect((await readFile(file)).equals(good)).toBe(false)
 })
 
+it('snapshot save --stale says how to save a member that has restarted without a quorum', async () => {
+  const site = await nodeSite('balsad')
+  const nodes = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  await nodes[0].add()
+  await Promise.all(nodes.map((node) => node.close()))
+  const restarted = await site.start('m1')
+  const refused = await balsactl(['--endpoints', site.firstEndpoint, '--timeout=60s', 'snapshot', 'save', site.path('backup'), '--stale'])
+  expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('stop it and run balsactl salvage') })
+  await restarted.close()
+  const salvaged = await balsactl(['salvage', site.path('backup'), '--data-dir', site.path('m1'), '-o', 'json'])
+  expect(JSON.parse(salvaged.out)).toMatchObject({ keys: 1, lostKeys: [] })
+})
+
 it.each(['openStore', 'replicate'] as const)('a single node of %s refuses an older log until that is accepted', async (entryPoint) => {
   const site = await nodeSite(entryPoint)
   const addOnce = async () => {
