@@ -30,6 +30,12 @@ describe('a restore', () => {
     await expect(events.next()).rejects.toMatchObject({ code: 'COMPACTED' })
   })
 
+  it('says that its jump does not cover an earlier restore', async () => {
+    const { path } = await backedUp()
+    const { out } = await balsactl(['snapshot', 'restore', path('backup'), '--data-dir', path('new')])
+    expect(out).toContain('as after an earlier restore, restore again with a larger --bump-revision')
+  })
+
   it('gives every member the same revision', async () => {
     const { saved, restore } = await backedUp()
     for (const name of ['a', 'b']) {
@@ -45,6 +51,14 @@ describe('a restore', () => {
     expect(await store.get('k', { revision: saved.revision - 1 })).toBeNull()
     expect((await store.put('k', 'new')).revision).toBe(lost.revision)
   })
+})
+
+it('the plan of recover says that the history will be compacted, unless --bump-revision is 0', async () => {
+  const { path } = await nodeSite('openStore')
+  await (await openStore({ dataDir: path('data') })).close()
+  const plan = (...flags: string[]) => balsactl(['recover', '--data-dir', path('data'), '--force', '--dry-run', ...flags])
+  expect((await plan()).out).toContain('The revision rises by 1000000000, and all older revisions are compacted.')
+  expect(await plan('--bump-revision=0')).toMatchObject({ code: 0, out: expect.not.stringContaining('compacted') })
 })
 
 it('snapshot save fails without a quorum and keeps the file, unless a stale copy is asked for', async () => {

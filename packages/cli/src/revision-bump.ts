@@ -27,6 +27,14 @@ export function readBump(flags: BumpFlags, isStore: boolean): { readonly bumpRev
   return { bumpRevision, markCompacted }
 }
 
+const bumpOf = (flags: BumpFlags, directory: string) => readBump(flags, existsSync(join(directory, 'tables')))
+
 /** Returns the commands that `recover` appends to the log. A custom state machine gets none, as it would not understand them. */
 export const bumpCommands = (flags: BumpFlags, directory: string): readonly Uint8Array[] =>
-  recoveryCommands(readBump(flags, existsSync(join(directory, 'tables'))), new NodeRandom())
+  recoveryCommands(bumpOf(flags, directory), new NodeRandom())
+
+/** The line of `recover`'s plan that describes those commands. Empty if there are none. */
+export function describeBump(flags: BumpFlags, directory: string): string {
+  const { bumpRevision, markCompacted } = bumpOf(flags, directory)
+  return markCompacted ? `The revision rises by ${bumpRevision}, and all older revisions are compacted.\n` : ''
+}

@@ -13,7 +13,7 @@ import { json, table } from '../output.js'
 import { nameOf, planRecovery, type RecoveryPlan, roleOf, type Survivor } from '../recovery-plan.js'
 import { findSurvivors } from '../recovery-survivors.js'
 import { UsageError } from '../text.js'
-import { bumpCommands } from '../revision-bump.js'
+import { bumpCommands, describeBump } from '../revision-bump.js'
 import type { RecoverFlags } from './recover-flags.js'
 import { recoverRollback } from './recover-rollback.js'
 
@@ -38,7 +38,7 @@ export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
       io.err('If all members were restored from volume snapshots, use --accept-rollback instead: it keeps the cluster.\n')
     const plan = planRecovery(survivors, flags.force === true)
     const commands = bumpCommands(flags, plan.kept.directory)
-    if (output !== 'json') await io.out(explain(plan, survivors))
+    if (output !== 'json') await io.out(explain(plan, survivors) + describeBump(flags, plan.kept.directory))
     const confirmed = flags.dryRun !== true && (await confirm(plan, flags, output === 'json', io))
     const identity = confirmed ? await make(plan, locks[directories.indexOf(plan.kept.directory)]?.path ?? '', commands) : null
     if (output === 'json') await io.out(json({ ...report(plan, survivors, identity), damaged }))
