@@ -30,6 +30,12 @@ describe('a restore', () => {
     await expect(events.next()).rejects.toMatchObject({ code: 'COMPACTED' })
   })
 
+  it('says that its jump does not cover an earlier restore', async () => {
+    const { path } = await backedUp()
+    const { out } = await balsactl(['snapshot', 'restore', path('backup'), '--data-dir', path('new')])
+    expect(out).toContain('as after an earlier restore, restore again with a larger --bump-revision')
+  })
+
   it('gives every member the same revision', async () => {
     const { saved, restore } = await backedUp()
     for (const name of ['a', 'b']) {
@@ -45,6 +51,14 @@ describe('a restore', () => {
     expect(await store.get('k', { revision: saved.revision - 1 })).toBeNull()
     expect((await store.put('k', 'new')).revision).toBe(lost.revision)
   })
+})
+
+it('the plan of recover says that the history will be compacted, unless --bump-revision is 0', async () => {
+  const { path } = await nodeSite('openStore')
+  await (await openStore({ dataDir: path('data') })).close()
+  const plan = (...flags: string[]) => balsactl(['recover', '--data-dir', path('data'), '--force', '--dry-run', ...flags])
+  expect((await plan()).out).toContain('The revision rises by 1000000000, and all older revisions are compacted.')
+  expect(await plan('--bump-revision=0')).toMatchObject({ code: 0, out: expect.not.stringContaining('compacted') })
 })
 
 it('snapshot save fails without a quorum and keeps the file, unless a stale copy is asked for', async () => {
@@ -63,6 +77,19 @@ it('snapshot save fails without a quorum and keeps the file, unless a stale copy
   expect((await readFile(file)).equals(good)).toBe(true)
   expect(await save('--timeout=60s', '--stale')).toMatchObject({ code: 0 })
   expect((await readFile(file)).equals(good)).toBe(false)
+})
+
+it('snapshot save --stale says how to save a member that has restarted without a quorum', async () => {
+  const site = await nodeSite('balsad')
+  const nodes = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  await nodes[0].add()
+  await Promise.all(nodes.map((node) => node.close()))
+  const restarted = await site.start('m1')
+  const refused = await balsactl(['--endpoints', site.firstEndpoint, '--timeout=60s', 'snapshot', 'save', site.path('backup'), '--stale'])
+  expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('stop it and run balsactl salvage') })
+  await restarted.close()
+  const salvaged = await balsactl(['salvage', site.path('backup'), '--data-dir', site.path('m1'), '-o', 'json'])
+  expect(JSON.parse(salvaged.out)).toMatchObject({ keys: 1, lostKeys: [] })
 })
 
 it.each(['openStore', 'replicate'] as const)('a single node of %s refuses an older log until that is accepted', async (entryPoint) => {
