@@ -182,6 +182,23 @@ describe('faults', () => {
     else expect(await listOn(c)).toEqual([])
   })
 
+  it.each(['move', 'delete', 'restore'] as const)('resolves %s although the disk of a connected host hangs', async (call) => {
+    const { hosts, a, c } = await withGroup('abcd')
+    const disk = { resume: ignore }
+    const resumed = new Promise<void>((resolve) => (disk.resume = resolve))
+    c.fileSystem.beforeSync = () => resumed
+    const calls = {
+      move: () => a.groups.move('g', { ...hosts.limit, from: 'c', to: 'd' }),
+      delete: () => a.groups.delete('g', hosts.limit),
+      restore: () => a.groups.restore('g', backup(), { timeoutMs: 4000 }),
+    }
+    await hosts.run(calls[call]())
+    expect([...a.list.retired.values()]).toMatchObject([{ host: 'c' }])
+    disk.resume()
+    await settle(hosts)
+    expect(await directoriesOn(c)).toBe(call === 'restore' ? 1 : 0)
+  })
+
   it('makes no directory for a member that only a stale list shows', async () => {
     const { hosts, a, c } = await withGroup()
     c.fileSystem.failNext({ operation: 'create', code: 'ENOSPC', pathContains: 'groups', times: 1000 })

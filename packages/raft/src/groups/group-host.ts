@@ -39,6 +39,8 @@ interface Placement {
 const MAX_NAME_LENGTH = 256
 /** How often a wait looks at what the list does not show, such as lost connections. */
 const RECHECK_MS = 250
+/** How long a call waits for a connected host to delete its files. One whose disk hangs is then treated like one that is down. */
+const CLEANUP_MS = 5000
 
 const quoted = (name: string): string => `the group ${JSON.stringify(name)}`
 
@@ -290,16 +292,18 @@ export class GroupHost<Opened extends OpenedMember> {
    * no majority. A group needs no quorum of the list, so such a majority would acknowledge writes until its hosts learn of the deletion.
    */
   async #untilGone({ retired = [], votes = [] }: ListResult, limit: Limit, late: BalsaError): Promise<void> {
-    const { list, link } = this.#ports
-    const isReachable = (host: string): boolean => {
+    const { clock, list, link } = this.#ports
+    // Leave half of the time for what the call does next.
+    const cleanupEndMs = clock.now() + Math.min(CLEANUP_MS, (limit.untilMs - clock.now()) / 2)
+    const isAwaited = (host: string): boolean => {
       const id = link.hostNamed(host)
-      return id !== undefined && link.versionOf(id) !== null
+      return id !== undefined && link.versionOf(id) !== null && clock.now() < cleanupEndMs
     }
     const mayRun = ({ id, host, incarnation }: HostedMember): boolean =>
       incarnation !== 0 && list.retired.has(id) && link.hostNamed(host) !== undefined
     const hasMajority = (): boolean => 2 * votes.filter((members) => members.some(mayRun)).length > votes.length
     const isGone = (): true | undefined =>
-      (!hasMajority() && retired.every(({ id, host }) => !list.retired.has(id) || !isReachable(host))) || undefined
+      (!hasMajority() && retired.every(({ id, host }) => !list.retired.has(id) || !isAwaited(host))) || undefined
     const explained = (): BalsaError => {
       if (!hasMajority()) return late
       const hosts = [...new Set(votes.flat().flatMap((member) => (mayRun(member) ? member.host : [])))].join(', ')
