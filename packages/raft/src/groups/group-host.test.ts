@@ -61,6 +61,17 @@ describe('calls', () => {
     expect(await listOn(a)).toMatchObject([{ name: 'g', hosts: ABC, moves: [] }])
   })
 
+  it('says how to take a group off a host when every other host has a member', async () => {
+    const { hosts, a } = await withGroup()
+    const hint: unknown = expect.stringContaining('restore it with other hosts')
+    await expect(hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'b' }))).rejects.toMatchObject({
+      code: 'MEMBER_EXISTS',
+      hint,
+    })
+    await hosts.run(a.groups.restore('g', backup(), { timeoutMs: 60_000, hosts: ['a', 'b'] }))
+    await hosts.run(a.groups.removeHost('c', hosts.limit, () => Promise.resolve()))
+  })
+
   it('keeps the group if its backup cannot be read to the end', async () => {
     const { hosts, a } = await withGroup()
     async function* chunks(): AsyncGenerator<Uint8Array> {

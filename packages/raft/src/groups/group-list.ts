@@ -86,6 +86,10 @@ export const hostsOf = ({ votes }: ListedGroup): string[] => votes.map((successi
 
 export const unknownGroup = (name: string): BalsaError => new BalsaError('GROUP_UNKNOWN', `there is no group ${JSON.stringify(name)}`)
 
+const FIXED_SIZE_HINT =
+  'A move keeps the number of members, so choose a host that has none. To change that number, stop the writes, back up the group, ' +
+  'and restore it with other hosts.'
+
 const refuse = (code: ErrorCode, message: string, hint?: string): ListResult => ({ refusal: { code, message, ...(hint && { hint }) } })
 const refuseUnknown = (name: string): ListResult => refuse('GROUP_UNKNOWN', unknownGroup(name).message)
 const byId = (members: readonly HostedMember[]): Map<MemberId, HostedMember> => new Map(members.map((member) => [member.id, member]))
@@ -266,7 +270,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     const moved = group.votes.find((succession) => lastOf(succession).id === from)
     if (moved === undefined) return refuse('MEMBERSHIP_PENDING', `that member of the group ${JSON.stringify(name)} was moved meanwhile`)
     if (group.votes.some((succession) => succession !== moved && succession.some(({ host }) => host === member.host)))
-      return refuse('MEMBER_EXISTS', `the group ${JSON.stringify(name)} has a member on ${member.host} already`)
+      return refuse('MEMBER_EXISTS', `the group ${JSON.stringify(name)} has a member on ${member.host} already`, FIXED_SIZE_HINT)
     this.#groups.set(name, { ...group, votes: group.votes.map((succession) => (succession === moved ? [...moved, member] : succession)) })
     return {}
   }
