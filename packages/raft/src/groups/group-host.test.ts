@@ -61,6 +61,17 @@ describe('calls', () => {
     expect(await listOn(a)).toMatchObject([{ name: 'g', hosts: ABC, moves: [] }])
   })
 
+  it('says how to take a group off a host when every other host has a member', async () => {
+    const { hosts, a } = await withGroup()
+    const hint: unknown = expect.stringContaining('restore it with other hosts')
+    await expect(hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'b' }))).rejects.toMatchObject({
+      code: 'MEMBER_EXISTS',
+      hint,
+    })
+    await hosts.run(a.groups.restore('g', backup(), { timeoutMs: 60_000, hosts: ['a', 'b'] }))
+    await hosts.run(a.groups.removeHost('c', hosts.limit, () => Promise.resolve()))
+  })
+
   it('keeps the group if its backup cannot be read to the end', async () => {
     const { hosts, a } = await withGroup()
     async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -180,6 +191,23 @@ describe('faults', () => {
     await expect(hosts.run(ending)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message })
     if (call === 'restore') expect(await hosts.read('d', 'g')).toEqual([7, 8])
     else expect(await listOn(c)).toEqual([])
+  })
+
+  it.each(['move', 'delete', 'restore'] as const)('resolves %s although the disk of a connected host hangs', async (call) => {
+    const { hosts, a, c } = await withGroup('abcd')
+    const disk = { resume: ignore }
+    const resumed = new Promise<void>((resolve) => (disk.resume = resolve))
+    c.fileSystem.beforeSync = () => resumed
+    const calls = {
+      move: () => a.groups.move('g', { ...hosts.limit, from: 'c', to: 'd' }),
+      delete: () => a.groups.delete('g', hosts.limit),
+      restore: () => a.groups.restore('g', backup(), { timeoutMs: 4000 }),
+    }
+    await hosts.run(calls[call]())
+    expect([...a.list.retired.values()]).toMatchObject([{ host: 'c' }])
+    disk.resume()
+    await settle(hosts)
+    expect(await directoriesOn(c)).toBe(call === 'restore' ? 1 : 0)
   })
 
   it('makes no directory for a member that only a stale list shows', async () => {
