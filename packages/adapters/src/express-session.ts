@@ -1,11 +1,11 @@
 // oxlint-disable typescript/no-misused-promises -- express-session passes a callback, and the promise then never rejects.
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { KeyValue, Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
 import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'
-import { holdResponse, holdResponses, type IfFailed } from './held-responses.js'
+import { findRequest, holdResponse, holdResponses, type IfFailed } from './held-responses.js'
 import { takeEndCall, watchEnd } from './session-caller.js'
 import { expiryOf } from './session-json.js'
 import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
@@ -20,8 +20,16 @@ export interface ExpressSessionStoreOptions extends SessionStoreOptions {
 
 const FORMAT = { adapter: 'ExpressSessionStore', checksStoredExpiry: false, stringify: JSON.stringify }
 const ALL = { prefix: '' }
+const COPY_WARNING =
+  'ExpressSessionStore: a request has saved a copy of its session, which counts as a new session and can undo a logout. ' +
+  'A wrapper of the store must pass on the session objects themselves, and forward createSession.'
 
 const requestOf = (session: SessionData): IncomingMessage | undefined => (session as { req?: IncomingMessage } | undefined)?.req
+
+const hasSession =
+  (id: string) =>
+  ({ req }: ServerResponse): boolean =>
+    (req as { sessionID?: string }).sessionID === id
 
 /**
  * A store for express-session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
@@ -30,6 +38,7 @@ const requestOf = (session: SessionData): IncomingMessage | undefined => (sessio
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
   readonly #disablesTouch: boolean
+  #hasWarnedOfCopy = false
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
     super()
@@ -53,6 +62,7 @@ export class ExpressSessionStore extends Store {
 
   /** Stores a session, unless it has ended since it was read. The library's own save of an unchanged session only renews it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
+    this.#warnIfCopy(id, session)
     const isOfLibrary = takeEndCall(requestOf(session))
     let ifFailed: IfFailed = 'send'
     const onChange = (): void => void (ifFailed = 'replace')
@@ -72,7 +82,7 @@ export class ExpressSessionStore extends Store {
   /** Deletes a session. */
   destroy(id: string, callback?: Callback): Promise<void> {
     const write = this.#sessions.destroy(id)
-    holdResponses(({ req }) => (req as { sessionID?: string }).sessionID === id, write, 'replace')
+    holdResponses(hasSession(id), write, 'replace')
     return this.#sessions.settleWrite(write, callback)
   }
 
@@ -108,6 +118,15 @@ export class ExpressSessionStore extends Store {
     const write = this.#sessions.calls.alone((keys) => deleteRange(keys, '', null))
     holdResponses(({ req }) => (req as { sessionStore?: Store }).sessionStore === this, write)
     return this.#sessions.settleWrite(write, callback)
+  }
+
+  /** A new session has an id that its request did not bring. That is too weak a sign to drop the save, because `genid` may repeat an id. */
+  #warnIfCopy(id: string, session: SessionData): void {
+    if (this.#hasWarnedOfCopy || this.#sessions.knows(session)) return
+    const request = requestOf(session) ?? findRequest(hasSession(id))
+    if (request?.headers?.cookie?.includes(`=s%3A${id}.`) !== true) return
+    this.#hasWarnedOfCopy = true
+    process.emitWarning(COPY_WARNING, 'BalsaWarning')
   }
 
   async #touch(id: string, session: SessionData): Promise<void> {

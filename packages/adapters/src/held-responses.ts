@@ -78,5 +78,10 @@ export function holdResponses(matches: (response: ServerResponse) => boolean, wr
     for (const response of responses) if (matches(response)) holdResponse(response.req, write, ifFailed)
 }
 
+/** Returns the request of an open response that `matches`. */
+export function findRequest(matches: (response: ServerResponse) => boolean): IncomingMessage | undefined {
+  return [...openResponses.values()].flat().find(matches)?.req
+}
+
 /** Returns undefined for a WebSocket, and for a request that has no connection. */
 export const responseOf = (request: IncomingMessage): ServerResponse | undefined => responsesOfRequests.get(request)
