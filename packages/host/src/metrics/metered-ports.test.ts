@@ -9,7 +9,7 @@ import {
   type Transport,
   type TransportHandlers,
 } from '@balsa/raft'
-import { MESSAGE_TYPES } from '@balsa/raft/internal'
+import { MESSAGE_TYPES, SHARES_COMMANDS } from '@balsa/raft/internal'
 import { describe, expect, it, vi } from 'vitest'
 import { replicaSeries } from './replica-series.js'
 import { MeteredFileSystem, meteredStateMachine, MeteredTransport } from './metered-ports.js'
@@ -131,5 +131,15 @@ describe('meteredStateMachine', () => {
     expect([later.query(null), later.wantsSnapshot?.()]).toEqual(['answer', false])
     expect([later.query('key'), metrics.reads.get({})]).toEqual(['answer', 1])
     await later.restore(later.snapshot())
+  })
+
+  it('spares the copies of commands only if the machine needs none', () => {
+    const series = replicaSeries()
+    const metrics = { ...series, reads: series.registry.counter('balsa_reads_total', 'Reads.') }
+    const shares = (inner: StateMachine<string>): boolean =>
+      SHARES_COMMANDS in meteredStateMachine(inner, new ManualClock(), metrics, () => false)
+    const plain = machine(() => [])
+    const marked = { ...plain, [SHARES_COMMANDS]: true }
+    expect({ plain: shares(plain), marked: shares(marked) }).toEqual({ plain: false, marked: true })
   })
 })

@@ -12,7 +12,7 @@ import type {
   TransportHandlers,
   VersionRange,
 } from '@balsa/raft'
-import { MESSAGE_TYPES, replicaMessageType } from '@balsa/raft/internal'
+import { MESSAGE_TYPES, replicaMessageType, SHARES_COMMANDS } from '@balsa/raft/internal'
 import type { LateHeartbeats } from './late-heartbeats.js'
 import type { Counter } from './registry.js'
 import type { MessageTypeName, ReplicaSeries } from './replica-series.js'
@@ -227,5 +227,6 @@ export function meteredStateMachine<Result, Query, Answer>(
     wantsSnapshot: () => inner.wantsSnapshot?.() ?? false,
     isWatched: () => inner.isWatched?.() ?? false,
     durable: inner.durable ?? null,
+    ...(SHARES_COMMANDS in inner && { [SHARES_COMMANDS]: true }),
   }
 }
