@@ -176,7 +176,49 @@ describe('renewals', () => {
   })
 })
 
+describe('with a round trip of most of an election timeout', () => {
+  const ROUND_TRIP_MS = 200
+
+  async function distantScene(): Promise<Scene> {
+    const scene = await Scene.start()
+    const { network } = scene.cluster
+    await scene.hold(scene.follower, 2)
+    network.conditions = { ...network.conditions, minDelayMs: ROUND_TRIP_MS / 2, maxDelayMs: ROUND_TRIP_MS / 2 }
+    await scene.hold(scene.follower, 2)
+    return scene
+  }
+
+  it('a follower renews an open lease in two round trips, as through the log', async () => {
+    const scene = await distantScene()
+    const { cluster, follower } = scene
+    const renewal = { type: 'leaseKeepAlive', stamp: null, lease: LEASE } as const
+    const result = await cluster.run(follower.service.store.execute(renewal, { untilMs: cluster.clock.now() + 2.5 * ROUND_TRIP_MS }))
+    expect(result).toMatchObject({ type: 'leaseKept', ttlMs: TTL_MS })
+  })
+
+  it('a follower reports the remaining time of an open lease', async () => {
+    const { cluster, follower } = await distantScene()
+    const query = { type: 'lease', lease: LEASE, withKeys: false, keysFrom: '' } as const
+    const { answer } = await cluster.run(follower.service.store.readWithAge(query, { consistency: 'linearizable', ...cluster.deadline }))
+    expect(answer.lease?.remainingMs).toBeGreaterThan(TTL_MS - 1500)
+  })
+})
+
 describe('an open lease', () => {
+  it.each(['has a stalled disk', 'receives no entries'])('is lost by a program whose member %s', async (fault) => {
+    const scene = await Scene.start()
+    const { cluster, follower, leader } = scene
+    const lease = await cluster.run(cluster.storeOn(follower).lease(3000))
+    await cluster.clock.advanceAsync(2500)
+    expect(leader.machine[OPEN_LEASES].get(lease.id)).not.toBeNull()
+    if (fault === 'has a stalled disk') holdSyncs(follower)
+    else cluster.network.addFilter(({ to, lane }) => to !== follower.replica.id || lane !== 'append')
+    // A stalled follower applies entries from memory until the leader's window of unacknowledged ones is full.
+    for (let count = 0; count < 100; count++) await scene.execute({ type: 'put', stamp: null, key: KEY, value: KEY })
+    await cluster.until(() => leader.machine[OPEN_LEASES].deadlineOf(lease.id) === null, 15_000)
+    expect(lease.signal.aborted).toBe(true)
+  })
+
   it('outlasts a failover, by less than two seconds more than the election', async () => {
     const scene = await Scene.start()
     await scene.hold()

@@ -27,6 +27,8 @@ import { RenewalBatches } from './renewal-batches.js'
 const RENEW = 'renewLeases'
 const TIMES = 'leaseTimes'
 const LEASE_BYTES = 8
+/** The election timeouts for asking the leader a lease's time. That takes up to three round trips, and elections allow four for each. */
+const TIMES_TIMEOUTS = 12
 
 type Replicate = (command: Command, options: WriteOptions) => Promise<CommandResult>
 
@@ -55,8 +57,12 @@ export class LeaseRenewals {
     this.#toLeader = new RenewalBatches(clock, (batch) => this.#confirm(batch))
     this.#toLog = new RenewalBatches(clock, (batch) => Promise.all(groupsOf(batch).map((group) => this.#log(group))), renewalWaitMs)
     this.#subscriptions = [
-      replica.handlePeerCalls(RENEW, async (bytes) => encodeTimes(await this.#keeper.renew(decodeList(bytes, readRenewal), this.#soon))),
-      replica.handlePeerCalls(TIMES, async (bytes) => encodeTimes(await this.#keeper.remaining(decodeList(bytes, readLease), this.#soon))),
+      replica.handlePeerCalls(RENEW, async (bytes) =>
+        encodeTimes(await this.#keeper.renew(decodeList(bytes, readRenewal), this.#within(1))),
+      ),
+      replica.handlePeerCalls(TIMES, async (bytes) =>
+        encodeTimes(await this.#keeper.remaining(decodeList(bytes, readLease), this.#within(TIMES_TIMEOUTS))),
+      ),
       replica.on('role', () => {
         for (const end of this.#calls) end(new BalsaError('NOT_LEADER', 'the leader has changed'))
       }),
@@ -73,7 +79,7 @@ export class LeaseRenewals {
     // A session must record its write, an expiring key has rules of its own, and a redirect needs no batch.
     const isAlone = renewal.stamp !== null || isKeyLease(renewal.lease) || (options.forward === false && replica.role !== 'leader')
     if (isAlone) return this.#replicate(renewal, options)
-    const batches = this.#isOpen(renewal.lease) ? this.#toLeader : this.#toLog
+    const batches = this.#isOpen(renewal.lease) && this.#isCurrent ? this.#toLeader : this.#toLog
     return new Promise((resolve, reject) => batches.add({ renewal, options, resolve, reject }))
   }
 
@@ -82,7 +88,10 @@ export class LeaseRenewals {
     const { replica } = this.#settings
     const open = leases.filter((lease) => this.#isOpen(lease))
     if (open.length === 0) return answer
-    const asked = replica.role === 'leader' ? this.#keeper.remaining(open, call) : this.#ask(TIMES, open, writeLease, call)
+    const asked =
+      replica.role === 'leader'
+        ? this.#keeper.remaining(open, call)
+        : this.#ask(TIMES, open, writeLease, this.#within(TIMES_TIMEOUTS, call.untilMs))
     const { timesMs } = await asked.catch((cause: unknown) => {
       throw new BalsaError('NOT_LEADER', `the leader did not report the time of a lease: ${messageOf(cause)}`, { cause })
     })
@@ -101,15 +110,24 @@ export class LeaseRenewals {
     }
   }
 
-  /** A leader that has not confirmed a call by this deadline is unlikely to, or the message is lost. */
-  get #soon(): StoreCallOptions {
+  /**
+   * A member with an older state renews through the log. If its links are slow, the leader's confirmation would come too late. If it no
+   * longer applies the log, as with a stalled disk, its renewals must fail like its other calls, or its program would keep its locks.
+   */
+  get #isCurrent(): boolean {
+    const { replica, electionTimeoutMs } = this.#settings
+    return replica.ageMs <= electionTimeoutMs
+  }
+
+  #within(electionTimeouts: number, untilMs = Number.POSITIVE_INFINITY): StoreCallOptions {
     const { clock, electionTimeoutMs } = this.#settings
-    return { untilMs: clock.now() + electionTimeoutMs }
+    return { untilMs: Math.min(untilMs, clock.now() + electionTimeouts * electionTimeoutMs) }
   }
 
   async #confirm(batch: readonly Pending[]): Promise<void> {
     const renewals = batch.map(({ renewal }) => renewal)
-    const call = { untilMs: Math.min(this.#soon.untilMs, latestDeadlineMs(batch)) }
+    // A leader that has not confirmed the call by this deadline is unlikely to, or the message is lost.
+    const call = this.#within(1, latestDeadlineMs(batch))
     const asked =
       this.#settings.replica.role === 'leader' ? this.#keeper.renew(renewals, call) : this.#ask(RENEW, renewals, writeRenewal, call)
     const { revision, timesMs } = await asked.catch((): LeaseTimes => ({ revision: 0, timesMs: [] }))
@@ -127,7 +145,7 @@ export class LeaseRenewals {
     const response = await new Promise<Uint8Array>((resolve, reject) => {
       this.#calls.add(reject)
       void replica
-        .callPeer(leaderId, method, encodeList(items, write), termBound({ untilMs: Math.min(this.#soon.untilMs, call.untilMs) }))
+        .callPeer(leaderId, method, encodeList(items, write), termBound(call))
         .then(resolve, reject)
         .finally(() => this.#calls.delete(reject))
     })
