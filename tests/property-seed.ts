@@ -1,4 +1,4 @@
 /** Fixes fast-check's seed for every test file. With a random seed, the same commit could pass once and fail the next time. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 fc.configureGlobal({ seed: Number(process.env['BALSA_SEED'] ?? 1) })

@@ -114,4 +114,4 @@ while (!hasSeenAll()) await sleep(10)
 await Promise.all([own.release(), ...workers.map((worker) => worker.close({ graceMs: Infinity }))])
 await store.close()
 await following
-process.off('disconnect', exitIfOrphaned).disconnect()
+process.off('disconnect', exitIfOrphaned).disconnect?.()

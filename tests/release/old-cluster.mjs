@@ -39,9 +39,16 @@ export async function oldClusterUnderWrites(t, release, { flags = [], load } = {
     await writes()
   }
   const lead = async (member) => {
-    await until(async () => (await cluster.leader()) === member || void (await cluster.balsactl(['transfer-leader', member.name])), {
-      what: `${member.name} to lead`,
-    })
+    await until(
+      async () => {
+        const leads = (await cluster.leader()) === member
+        if (!leads) await cluster.balsactl(['transfer-leader', member.name])
+        return leads
+      },
+      {
+        what: `${member.name} to lead`,
+      },
+    )
     await writes()
   }
   const verify = async () => {

@@ -27,7 +27,11 @@ describe.each(['open', 'promised'])('calls that are not awaited, on a store that
 
   it('keep their order in the session store', async () => {
     const sessions = new ExpressSessionStore((await given()).store)
-    void [sessions.set('a', data), sessions.clear(), sessions.set('b', data), sessions.set('c', data), sessions.destroy('c')]
+    void sessions.set('a', data)
+    void sessions.clear()
+    void sessions.set('b', data)
+    void sessions.set('c', data)
+    void sessions.destroy('c')
     expect(await Promise.all([sessions.ids(), sessions.length(), sessions.get('b')])).toEqual([['b'], 1, data])
   })
 
@@ -42,7 +46,11 @@ describe.each(['open', 'promised'])('calls that are not awaited, on a store that
 
   it("keep their order in Keyv's adapter, from its first call", async () => {
     const adapter = Object.assign(new KeyvBalsa((await given()).store), { namespace: 'n' })
-    void [adapter.set('a', '1'), adapter.clear(), adapter.set('b', '2'), adapter.set('x:c', '3'), adapter.delete('x:c')]
+    void adapter.set('a', '1')
+    void adapter.clear()
+    void adapter.set('b', '2')
+    void adapter.set('x:c', '3')
+    void adapter.delete('x:c')
     const reads = [adapter.getMany(['a', 'b', 'x:c']), all(adapter.iterator())]
     expect(await Promise.all(reads)).toEqual([[undefined, '2', undefined], [['b', '2']]])
   })
@@ -68,7 +76,8 @@ it('finishes what the adapters have accepted before the store closes', async () 
   const cache = Object.assign(new KeyvBalsa(opening), { namespace: 'n' })
   limits.init({ windowMs: 600_000 })
   const calls = [limits.increment('ann'), limits.decrement('ann'), sessions.set('id', data), sessions.clear(), cache.set('a', '1')]
-  await Promise.all([...calls, (await opening).close()])
+  const opened = await opening
+  await Promise.all([...calls, opened.close()])
   const store = await openOnDisk({ dataDir })
   onTestFinished(() => store.close())
   expect(await store.json().getMany(['rate-limit/ann', 'sessions/id', 'keyv/n/a'])).toEqual([0, undefined, 1])
@@ -79,7 +88,11 @@ it('warns once of failed calls that nobody awaits, and leaves no rejection unhan
   const opening = Promise.reject(new Error('no disk'))
   const [limits, sessions] = [new ExpressRateLimitStore(opening), new ExpressSessionStore(opening)]
   limits.init({ windowMs: 1000 })
-  void [limits.resetKey('ann'), limits.resetAll(), sessions.destroy('id'), sessions.set('id', data), sessions.clear()]
+  void limits.resetKey('ann')
+  void limits.resetAll()
+  void sessions.destroy('id')
+  void sessions.set('id', data)
+  void sessions.clear()
   await limits.decrement('ann')
   await expect(sessions.destroy('id')).rejects.toThrow('no disk')
   await setImmediate()

@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type ExactValue, pack, unpack } from './binary-json.js'
 
 const carried = (value: unknown): unknown => unpack(JSON.parse(JSON.stringify(pack(value))))
 
-it('carries every JSON value as JSON does, also text that looks like packed bytes', () => {
+it('carries every JSON value as JSON does, also text that looks like packed bytes', async () => {
   const text = fc.string({ unit: fc.constantFrom('\0', 'b', 't', 'A', '\ud800') })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.jsonValue(), text)), (value) => {
       expect(carried(value)).toEqual(JSON.parse(JSON.stringify(value)))
     }),

@@ -4,7 +4,7 @@ const DELETED_AT_ONCE = 1000
 
 /** Deletes page by page, because one delete has a size limit. An `end` of null is the end of the namespace. */
 export async function deleteRange(keys: Namespace, start: string, end: string | null): Promise<void> {
-  for (let from = start; ; ) {
+  for (let from = start; ;) {
     const page = []
     for await (const entry of keys.entries({ from, to: end }, { keysOnly: true, limit: DELETED_AT_ONCE })) page.push(entry.keyText())
     const next = page.length < DELETED_AT_ONCE ? null : `${page.at(-1)}\0`

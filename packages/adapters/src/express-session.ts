@@ -56,6 +56,7 @@ export class ExpressSessionStore extends Store {
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
     watchEnd(request)
     const session = super.createSession(request, stored)
+    // oxlint-disable-next-line typescript/no-deprecated -- only setting `expires` is deprecated.
     this.#sessions.link(session, stored, session.cookie.expires)
     return session
   }

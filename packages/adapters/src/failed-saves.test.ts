@@ -29,8 +29,14 @@ async function responseOf(act: Act, resave = false) {
   let posts = 0
   const sessions = session({ secret, resave, saveUninitialized: false, store: new ExpressSessionStore(store, { exactExpiry: true }) })
   const app = express().set('env', 'test').use(sessions)
-  app.get('/', (request, response) => void [change(request), response.end()])
-  app.post('/', (request, response) => void [posts++, act(request, response)])
+  app.get('/', (request, response) => {
+    change(request)
+    response.end()
+  })
+  app.post('/', (request, response) => {
+    posts++
+    act(request, response)
+  })
   const url = await listen(createServer(app))
   const login = await fetch(url)
   await login.text()

@@ -103,7 +103,7 @@ describe('Express', () => {
     const store = await openStore()
     let server: Server | undefined
     const url = await expressSite(store, (request, response) => {
-      server = Reflect.get(request.socket, 'server')
+      server = request.socket.server as Server
       request.sessionStore.destroy(request.sessionID)
       response.send('sent')
     })

@@ -23,7 +23,10 @@ async function warningsWith(wrap: Wrap): Promise<string[]> {
   const warnings = recordWarnings()
   const store = wrap(new ExpressSessionStore(await openStore()))
   const app = express().use(session({ secret: 's'.repeat(32), resave: false, saveUninitialized: false, store }))
-  app.get('/', (request, response) => void [Object.assign(request.session, { cart: Math.random() }), response.end()])
+  app.get('/', (request, response) => {
+    Object.assign(request.session, { cart: Math.random() })
+    response.end()
+  })
   app.get('/login', (request, response) => void request.session.regenerate(() => request.session.save(() => response.end())))
   const url = await listen(createServer(app))
   const first = await fetch(url)

@@ -16,7 +16,9 @@ afterAll(async () => {
   await store.close()
   await Promise.all([cluster.close(), rm(directory, { recursive: true })])
 })
-beforeEach(async () => void (await store.delete({ prefix: '' })))
+beforeEach(async () => {
+  await store.delete({ prefix: '' })
+})
 
 const ctl = (line: string, stdin: RunOptions['stdin'] = '', more: RunOptions = {}) =>
   run(['--timeout=60s', ...line.split(' ')], { stdin, environment: { BALSA_ENDPOINTS: cluster.endpoints.join() }, ...more })

@@ -67,7 +67,9 @@ function reportingRefusals(connect: Connect, onRefusal: () => void): Connect {
   return (target, onReady) => {
     const socket = connect(target, onReady)
     const isRejected = observeRejection(socket)
-    const onError = (): void => void (isRejected() && onRefusal())
+    const onError = (): void => {
+      if (isRejected()) onRefusal()
+    }
     return socket.once('error', onError).once('secureConnect', () => socket.off('error', onError))
   }
 }

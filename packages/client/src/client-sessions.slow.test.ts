@@ -174,7 +174,9 @@ describe('a client under load', () => {
     cluster.member('a:1').script = () => {
       inFlight += 1
       peak = Math.max(peak, inFlight)
-      cluster.clock.setTimer(50, () => void inFlight--)
+      cluster.clock.setTimer(50, () => {
+        inFlight--
+      })
       return { answerAfterMs: 50 }
     }
     const outcomes = await cluster.settle(Promise.all(Array.from({ length: 40 }, () => cluster.outcome(client.append('k', 'v')))))
@@ -197,7 +199,9 @@ describe('a client under load', () => {
     leader.script = () => {
       inFlight += 1
       peak = Math.max(peak, inFlight)
-      cluster.clock.setTimer(10, () => void inFlight--)
+      cluster.clock.setTimer(10, () => {
+        inFlight--
+      })
       return { answerAfterMs: 10 }
     }
     await cluster.settle(Promise.all(Array.from({ length: 50 }, (_, at) => client.append(`k${at}`, 'v'))))

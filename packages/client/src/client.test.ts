@@ -107,8 +107,12 @@ describe('the client API', () => {
     const signal = {
       aborted: false,
       reason: undefined,
-      addEventListener: () => void listeners++,
-      removeEventListener: () => void listeners--,
+      addEventListener: () => {
+        listeners++
+      },
+      removeEventListener: () => {
+        listeners--
+      },
     } as unknown as AbortSignal
     await cluster.settle(Promise.all([client.put('k', 'v', { signal }), client.get('k', { signal })]))
     expect(listeners).toBe(0)

@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fromBase64, fromHex, fromText, parseKey, showKey, toBase64, toHex, toText } from './bytes.js'
 
 const bytes = fc.uint8Array({ maxLength: 40 })
 
 describe('bytes', () => {
-  it('round-trips bytes through the escaped key, hex and base64 notations', () => {
-    fc.assert(
+  it('round-trips bytes through the escaped key, hex and base64 notations', async () => {
+    await fc.assert(
       fc.property(fc.oneof(bytes, fc.string({ unit: 'binary' }).map(fromText)), (value) => {
         expect(parseKey(showKey(value))).toEqual(value)
         expect(fromHex(toHex(value))).toEqual(value)

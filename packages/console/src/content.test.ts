@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fromText } from './bytes.js'
 import { bestFormat, headOf, isCrlfText, preview, read, write } from './content.js'
 
 describe("a key's value", () => {
-  it('round-trips a value through the editor unchanged', () => {
-    fc.assert(
+  it('round-trips a value through the editor unchanged', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.string({ unit: 'binary' }).map(fromText)), (value) => {
         for (const format of ['text', 'hex'] as const) {
           const written = write(value, format)

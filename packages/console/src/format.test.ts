@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compactJson, formatBytes, formatCount, formatDuration, formatFigure, indentJson, listed, plural, sentence } from './format.js'
 
@@ -48,8 +48,8 @@ describe('indentJson', () => {
     expect([indentJson('no'), indentJson(''), indentJson(' 1 ')]).toEqual([null, null, '1'])
   })
 
-  it('indents and compacts JSON as JSON.stringify does', () => {
-    fc.assert(
+  it('indents and compacts JSON as JSON.stringify does', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(indentJson(JSON.stringify(value))).toBe(JSON.stringify(value, null, 2))
         expect(compactJson(JSON.stringify(value, null, 2))).toBe(JSON.stringify(value))

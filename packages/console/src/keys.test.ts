@@ -13,7 +13,9 @@ beforeAll(async () => {
   gateway = started.gateway
 })
 afterAll(() => started.close())
-beforeEach(async () => void (await deletePrefix(gateway, ALL, await countKeys(gateway, ALL))))
+beforeEach(async () => {
+  await deletePrefix(gateway, ALL, await countKeys(gateway, ALL))
+})
 
 const put = (key: string | Uint8Array, value = '') =>
   putIfUnchanged(gateway, typeof key === 'string' ? fromText(key) : key, fromText(value), 0)

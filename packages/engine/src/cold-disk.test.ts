@@ -83,7 +83,7 @@ function watch({ machine, clock }: Setup): Promise<number> {
   return new Promise((resolve) => {
     let seen = 0
     const pull = (): void => {
-      for (let remaining = 64 * 1024; remaining > 0; ) {
+      for (let remaining = 64 * 1024; remaining > 0;) {
         const delivery = watcher.pull(remaining)
         if (delivery?.type !== 'events') return
         remaining -= delivery.bytes + delivery.passedBytes

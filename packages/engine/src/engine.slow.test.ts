@@ -32,7 +32,9 @@ async function filled(batches = 60) {
 
 function readsOf(fileSystem: MemoryFileSystem) {
   const reads: string[] = []
-  fileSystem.beforeOperation = ({ operation, path }) => void (operation === 'read' && reads.push(path))
+  fileSystem.beforeOperation = ({ operation, path }) => {
+    if (operation === 'read') reads.push(path)
+  }
   return reads
 }
 

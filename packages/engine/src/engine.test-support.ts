@@ -89,7 +89,7 @@ export async function send(from: Engine, to: Engine, alter = (bytes: Uint8Array)
   const shared = await from.transfer.share()
   const bytes = alter(await shared.read(0, shared.sizeBytes).finally(() => shared.close()))
   const incoming = await to.transfer.receive(shared.index)
-  for (let at = 0; at < bytes.length; ) await incoming.write(bytes.subarray(at, (at += at < 20 ? 7 : 1900)))
+  for (let at = 0; at < bytes.length;) await incoming.write(bytes.subarray(at, (at += at < 20 ? 7 : 1900)))
   return incoming.finish()
 }
 

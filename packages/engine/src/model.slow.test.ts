@@ -137,7 +137,9 @@ test('overwriting a key neither reads nor copies its old value', async () => {
   const engine = await open(fileSystem, { limits: {} })
   const machine = new KvStateMachine({ backend: engine })
   let reads = 0
-  fileSystem.beforeOperation = ({ operation }) => void (operation === 'read' && reads++)
+  fileSystem.beforeOperation = ({ operation }) => {
+    if (operation === 'read') reads++
+  }
   for (let count = 0; count < 10; count++) {
     apply(machine, { type: 'put', stamp: null, key: Uint8Array.of(1), value: new Uint8Array(200_000) })
     await engine.flush()

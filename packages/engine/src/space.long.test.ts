@@ -78,7 +78,9 @@ test('reclamation stops on an idle store even if each pass creates as much garba
   forSeeds(2, async (random) => {
     let [isQuiet, passes] = [false, 0]
     // A failed assertion here fails the engine, which stops an endless series of passes.
-    const onReclaimed = () => void (isQuiet && expect(++passes).toBeLessThan(30))
+    const onReclaimed = () => {
+      if (isQuiet) expect(++passes).toBeLessThan(30)
+    }
     const engine = await open(new MemoryFileSystem(), { limits: { ...limits, fanout: 6, sectorBytes: 512 }, onReclaimed })
     for (let index = 1; index <= 700; index++) {
       await engine.ready()

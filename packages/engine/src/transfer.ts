@@ -136,7 +136,7 @@ export class IncomingFiles implements IncomingState {
 
   write(data: Uint8Array): Promise<void> {
     return this.#inOrder(async () => {
-      for (let rest = data; rest.length > 0 && this.#status === 'receiving'; )
+      for (let rest = data; rest.length > 0 && this.#status === 'receiving';)
         rest = this.#manifest === null ? this.#takeHead(rest) : await this.#takeSegment(this.#manifest, rest)
     })
   }

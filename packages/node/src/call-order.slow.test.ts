@@ -45,7 +45,9 @@ describe.each([
   let store: Store
   beforeAll(async () => void (store = await open()))
   afterAll(() => store.close())
-  beforeEach(async () => void (await store.delete({ prefix: '' })))
+  beforeEach(async () => {
+    await store.delete({ prefix: '' })
+  })
 
   it(`random calls that are not awaited have the results of a plain map (BALSA_SEED=${seed})`, async () => {
     const run = { store: store.namespace('app/'), random: new SeededRandom(seed), series: 25, disturb: () => setImmediate() }

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { connect, createServer, type Http2Session, type IncomingHttpHeaders } from 'node:http2'
+import { connect, createServer, type Http2Session, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import {
   decodeRangeRequest,
@@ -40,7 +40,7 @@ export async function relayWithoutLeases(endpoint: string): Promise<{ readonly e
   const upstream = connect(`http://${endpoint}`)
   const sessions: Http2Session[] = [upstream]
   const server = createServer().on('session', (session) => sessions.push(session))
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     const call = upstream.request(headers)
     const rewrite = REWRITES[headers[':path'] ?? '']
     const sent: Buffer[] = []

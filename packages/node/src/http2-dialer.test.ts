@@ -23,7 +23,7 @@ async function serve(onStream: (stream: ServerHttp2Stream, session: NonNullable<
   const started = createServer()
   server = started
   started.on('session', (one) => one.on('error', () => undefined))
-  started.on('stream', (stream) => {
+  started.on('stream', (stream: ServerHttp2Stream) => {
     stream.on('error', () => undefined)
     if (stream.session !== undefined) onStream(stream, stream.session)
   })

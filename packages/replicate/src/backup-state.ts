@@ -23,7 +23,7 @@ export async function backUpWholeLog({ replica, machine }: MemberContext): Promi
   const subscription = replica.on('truncated', () => (isTruncated = true))
   try {
     const copy = await machine().fork()
-    for (let next = appliedIndex + 1; next <= lastIndex; ) {
+    for (let next = appliedIndex + 1; next <= lastIndex;) {
       const entries = await replica[RECOVERY].readLog(asIndex(next), lastIndex)
       if (entries.length === 0 || isTruncated) throw new BalsaError('UNAVAILABLE', 'backup: the log has changed', { hint: 'Try again.' })
       const commands = entries.filter(({ type }) => type === EntryType.command)

@@ -1,6 +1,6 @@
 /** Draws sequences of releases, and compares the state with that of a plain model, which gets every release in turn. */
 import { SeededRandom } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { simulate, type Simulation } from './simulation/simulate.js'
 import { collect } from './state/slices.js'
@@ -38,7 +38,9 @@ const present = <Given>(value: Given | undefined): Given => value ?? expect.unre
 const set = (state: State, group: string, key: string, value: Value): void => void Object.assign(present(state[group]), { [key]: value })
 const commands = {
   set,
-  drop: (state: State, group: string, key: string) => void delete state[group]?.[key],
+  drop: (state: State, group: string, key: string) => {
+    delete state[group]?.[key]
+  },
   double: (state: State, group: string, key: string) => set(state, group, key, 2 * Number(state[group]?.[key])),
 }
 const fieldsIn = (state: State) => Object.entries(state).flatMap(([name, group]) => Object.keys(group).map((key) => [name, key] as const))
@@ -266,7 +268,7 @@ const numRuns = Number(process.env['BALSA_RUNS'] ?? 25)
 it('deploys, skips, rollbacks and restores give the state of deploying each release, or a clear error', async () => {
   const seen = new Set<string>()
   const play = async (seed: number, form: string) => (await eventsOf(seed, form)).forEach((event) => seen.add(event).add(form))
-  await fc.assert(fc.asyncProperty(seeds, fc.noBias(fc.constantFrom(...Object.keys(VERSIONS))), play), { numRuns, endOnFailure: true })
+  await fc.assert(fc.property(seeds, fc.noBias(fc.constantFrom(...Object.keys(VERSIONS))), play), { numRuns, endOnFailure: true })
   const events = ['deployed', 'outdated', 'refused', 'restored', 'rolled back', 'skipped', 'withheld', 'retyped', 'replaced', 'copied']
   expect([...seen].sort()).toEqual([...events, ...Object.keys(VERSIONS)].sort())
 }, 600_000)
@@ -277,5 +279,5 @@ it('the form of version changes nothing', async () => {
     const expected = await eventsOf(seed, present(first))
     for (const form of others) expect(await eventsOf(seed, form)).toEqual(expected)
   }
-  await fc.assert(fc.asyncProperty(seeds, play), { numRuns: 1, endOnFailure: true })
+  await fc.assert(fc.property(seeds, play), { numRuns: 1, endOnFailure: true })
 }, 120_000)

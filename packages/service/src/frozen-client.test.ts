@@ -29,7 +29,9 @@ async function freezable(kind: 'stopped' | 'suspended') {
       const { generation } = state
       const connection = cluster.streams.dialer().dial(endpoint, handlers)
       return {
-        write: (bytes) => void (generation === state.generation && connection.write(bytes)),
+        write: (bytes) => {
+          if (generation === state.generation) connection.write(bytes)
+        },
         bufferedBytes: 0,
         close: () => connection.close(),
       }

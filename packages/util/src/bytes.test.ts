@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { BalsaError } from './errors.js'
 import { ByteReader, ByteWriter, varintLength } from './bytes.js'
@@ -20,8 +20,8 @@ const malformed = (run: () => unknown): BalsaError => {
 }
 
 describe('ByteWriter and ByteReader', () => {
-  it('round-trip every value', () => {
-    fc.assert(
+  it('round-trip every value', async () => {
+    await fc.assert(
       fc.property(
         fc.record({
           u8: unsigned(8),
@@ -63,8 +63,8 @@ describe('ByteWriter and ByteReader', () => {
     expect([...writer.view()]).toEqual([2, 1, 4, 3, 2, 1, 0xac, 0x02])
   })
 
-  it('varintLength equals the number of bytes that ByteWriter writes', () => {
-    fc.assert(
+  it('varintLength equals the number of bytes that ByteWriter writes', async () => {
+    await fc.assert(
       fc.property(safe, (value) => {
         const writer = new ByteWriter()
         writer.varint(value)
@@ -145,8 +145,8 @@ describe('ByteReader', () => {
     malformed(() => read(new ByteReader(Uint8Array.from(bytes))))
   })
 
-  it('never reads beyond its bytes, whatever they are', () => {
-    fc.assert(
+  it('never reads beyond its bytes, whatever they are', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.array(fc.nat({ max: 5 }), { maxLength: 10 }), (bytes, plan) => {
         const reader = new ByteReader(bytes)
         const reads = [

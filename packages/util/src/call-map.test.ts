@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { CallMap } from './call-map.js'
 
-it('CallMap keeps the same entries and order as a Map', () => {
+it('CallMap keeps the same entries and order as a Map', async () => {
   const calls = Array.from({ length: 8 }, (_, id) => ({ id }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...calls), { maxLength: 60 }), (toggled) => {
       const [map, model] = [new CallMap<{ id: number }, number>(), new Map<{ id: number }, number>()]
       toggled.forEach((call, step) => {

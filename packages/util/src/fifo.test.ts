@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Fifo } from './fifo.js'
 
-it('Fifo behaves like an array, even beyond the size at which it compacts itself', () => {
+it('Fifo behaves like an array, even beyond the size at which it compacts itself', async () => {
   const step = fc.oneof(fc.record({ push: fc.nat({ max: 3000 }) }), fc.record({ shift: fc.nat({ max: 3000 }) }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const queue = new Fifo<object>()
       const model: object[] = []

@@ -22,8 +22,8 @@ function expectSame(map: NumberMap<number>, model: Map<number, number>): void {
 }
 
 describe('NumberMap', () => {
-  it('behaves like a Map for any sets and deletes', () => {
-    fc.assert(
+  it('behaves like a Map for any sets and deletes', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const map = new NumberMap<number>()
         const model = new Map<number, number>()

@@ -48,7 +48,7 @@ export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io
   const id = parseLease(leaseText)
   return withStore(options, (store) =>
     untilInterrupted(async (signal) => {
-      for (let hasRenewed = false; ; ) {
+      for (let hasRenewed = false; ;) {
         let nextMs = RETRY_MS
         try {
           const { ttlMs } = await store.keepLeaseAlive(id, { signal })

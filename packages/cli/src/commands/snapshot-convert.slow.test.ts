@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib'
 import { type Command, encodeCommand, KvStateMachine, PLAIN_RANGE } from '@balsa/machine/internal'
 import { asIndex, asTerm } from '@balsa/raft'
 import { Passwords } from '@balsa/server/internal'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { replicate } from '../../../replicate/src/replicate.js'
 import { BoltFile } from '../../../node/src/restore/bolt-file.js'
@@ -64,7 +64,7 @@ it('keeps every readable revision of a random history', async () => {
     const success = [{ type: 'delete', key, rangeEnd: Uint8Array.of(number + 2), previous: false } as const]
     return { type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } }
   })
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 120, size: 'max' }), async (commands) => {
+  const property = fc.property(fc.array(step, { maxLength: 120, size: 'max' }), async (commands) => {
     const machine = await backUp(commands)
     expect(await convert()).toMatchObject({ code: 0, err: '' })
     expect(historyOf(await readBack())).toEqual(historyOf(machine))

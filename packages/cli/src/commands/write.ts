@@ -121,7 +121,7 @@ const DELETE_BATCH_KEYS = 10_000
  * block other writes.
  */
 async function deleteInBatches(store: KeyValueStore, selection: Selection, progress: (detail: string) => void): Promise<DeleteResult> {
-  for (let count = 0; ; ) {
+  for (let count = 0; ;) {
     const { isLast, result } = await deleteBatch(store, selection).catch((cause: unknown) => {
       if (count === 0) throw cause
       // Report OUTCOME_UNKNOWN, because the original error's exit code would imply that nothing was deleted.

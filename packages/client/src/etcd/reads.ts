@@ -99,7 +99,7 @@ async function readInPages(send: Send, request: RangeRequest, maxBytes: number, 
   let revision = request.revision
   let first: { readonly revision: number; readonly count: number } | null = null
   let more = true
-  for (let pageLimit = FIRST_ENTRIES; range !== null && more && bytes < maxBytes; ) {
+  for (let pageLimit = FIRST_ENTRIES; range !== null && more && bytes < maxBytes;) {
     const left = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit - entries.length
     if (left === 0) break
     const limit = Math.min(pageLimit, left)

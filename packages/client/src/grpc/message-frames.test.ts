@@ -1,18 +1,18 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { framed, MessageFrames } from './message-frames.js'
 
 describe('gRPC message framing', () => {
-  it('round-trips messages however the bytes are chunked', () => {
-    fc.assert(
+  it('round-trips messages however the bytes are chunked', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 }),
-        fc.infiniteStream(fc.integer({ min: 1, max: 30 })),
+        fc.iterator(fc.integer({ min: 1, max: 30 })),
         (messages, sizes) => {
           const bytes = messages.flatMap((message) => [...framed(message)])
           const frames = new MessageFrames(40)
           const received: Uint8Array[] = []
-          for (let at = 0; at < bytes.length; ) {
+          for (let at = 0; at < bytes.length;) {
             const size = sizes.next().value ?? 1
             received.push(...frames.push(Uint8Array.from(bytes.slice(at, at + size))))
             at += size

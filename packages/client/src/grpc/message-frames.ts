@@ -30,7 +30,7 @@ export class MessageFrames {
   /** Returns the messages that these bytes complete. Throws TOO_LARGE, or MALFORMED for a compressed message. */
   push(bytes: Uint8Array): Uint8Array[] {
     const messages: Uint8Array[] = []
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#prefixBytes < PREFIX_BYTES) {
         this.#prefix[this.#prefixBytes++] = bytes[at++] ?? 0
         if (this.#prefixBytes < PREFIX_BYTES) continue

@@ -35,7 +35,7 @@ export async function* pairsAt(
   { keysOnly }: { readonly keysOnly: boolean },
 ): AsyncGenerator<KeyValue, void, undefined> {
   let limit = FIRST_PAGE_KEYS
-  for (let range: KeyRange | null = space; range !== null; ) {
+  for (let range: KeyRange | null = space; range !== null;) {
     const page: RangeResponse | null = await client.call(Range, { ...range, revision, limit, keysOnly }).catch((error: unknown) => {
       // The page was too large. Retry with a lower key limit.
       if (error instanceof BalsaError && error.code === 'TOO_LARGE' && limit > 1) return null

@@ -93,7 +93,7 @@ export class Segment implements SegmentInfo {
 
   append(bytes: Uint8Array): void {
     invariant(this.#isAppendable, 'only an active segment is appended to')
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       this.#tail ??= { offset: this.length, memory: this.#buffers.free.pop() ?? new Uint8Array(this.#context.limits.chunkBytes), length: 0 }
       const tail = this.#tail
       const count = Math.min(bytes.length - at, tail.memory.length - tail.length)

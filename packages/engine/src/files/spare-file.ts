@@ -28,7 +28,7 @@ export interface SpareRecord {
 
 /** Yields the intact records of a spare file, and skips corrupt bytes. */
 export function* recordsIn({ crc32 }: EngineContext, file: Uint8Array): Generator<SpareRecord, void> {
-  for (let at = 0; at + HEADER_BYTES + TRAILER_BYTES < file.length; ) {
+  for (let at = 0; at + HEADER_BYTES + TRAILER_BYTES < file.length;) {
     const [length, crc] = [u32At(file, at), u32At(file, at + 4)]
     const end = at + HEADER_BYTES + length + TRAILER_BYTES
     const isFramed = length > 0 && end <= file.length && u32At(file, end - TRAILER_BYTES) === length

@@ -117,7 +117,7 @@ export function writeName(writer: ByteWriter, table: Table, key: ByteString): vo
 
 function readAnswer(answer: Uint8Array): { table: Table | undefined; key: ByteString; value: Uint8Array }[] {
   const copies = []
-  for (const reader = new ByteReader(answer, 'value answer'); reader.remaining > 0; )
+  for (const reader = new ByteReader(answer, 'value answer'); reader.remaining > 0;)
     copies.push({ table: TABLES[reader.u8('table')], key: reader.string('key'), value: reader.bytes('value') })
   return copies
 }

@@ -203,7 +203,7 @@ export class Reclaimer {
       await this.#checkpoint()
       const chosen = segments.live.filter(isChosen)
       segments.finishActive()
-      for (let left = chosen; left.length > 0; ) {
+      for (let left = chosen; left.length > 0;) {
         await segments.settled()
         const victims = await this.#affordable(left)
         if (victims.length === 0) throw noSpaceError()

@@ -148,7 +148,7 @@ export class Leaf {
     setU16(bytes, at, sharedBefore)
     setU16(bytes, at + 2, key.length - sharedBefore)
     setU16(bytes, at + 4, cellBytes)
-    for (let from = sharedBefore, to = at + HEADER_BYTES; from < key.length; ) bytes[to++] = key.charCodeAt(from++)
+    for (let from = sharedBefore, to = at + HEADER_BYTES; from < key.length;) bytes[to++] = key.charCodeAt(from++)
   }
 
   /** Changes the length of a cell, preserving its leading bytes. */

@@ -71,7 +71,7 @@ export type Roots = readonly (NodeLink | null)[]
 
 export function childIndex({ separators }: Branch, key: ByteString): number {
   let low = 0
-  for (let high = separators.length; low < high; ) {
+  for (let high = separators.length; low < high;) {
     const middle = (low + high) >>> 1
     if (key < (separators[middle] as ByteString)) high = middle
     else low = middle + 1

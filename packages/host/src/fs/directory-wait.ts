@@ -21,7 +21,7 @@ export async function whenUnlocked<Result>(
 ): Promise<Result> {
   if (typeof limitMs !== 'number' || !(limitMs >= 0)) throw new BalsaError('CONFIG', `waitForDataDirMs must be at least 0, not ${limitMs}`)
   const startMs = performance.now()
-  for (let hasWarned = false; ; ) {
+  for (let hasWarned = false; ;) {
     try {
       return await open()
     } catch (error) {

@@ -145,7 +145,7 @@ class NodeFileHandle implements FileHandle {
     this.#beforeChange?.()
     this.#unsyncedBytes += data.length
     try {
-      for (let done = 0; done < data.length; ) done += fs.writeSync(descriptor, data, done, data.length - done, position + done)
+      for (let done = 0; done < data.length;) done += fs.writeSync(descriptor, data, done, data.length - done, position + done)
     } catch (cause) {
       throw fileError('write', this.path, cause)
     }

@@ -1,5 +1,5 @@
 import { formatId, SeededRandom } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { drawId } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { clusterIdOf, memberIdOf } from './ids.js'
@@ -22,8 +22,8 @@ describe('ids', () => {
     expect(formatId(clusterIdOf('balsa-cluster', [initialMember('default', 2380)]))).toBe('99140fdd84ad')
   })
 
-  it('derives member IDs that are positive 48-bit integers', () => {
-    fc.assert(
+  it('derives member IDs that are positive 48-bit integers', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.string(), (token, name) => {
         const id = memberIdOf(token, name)
         expect(id > 0 && id < 2 ** 48).toBe(true)

@@ -1,13 +1,13 @@
 /// <reference types="node" />
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FRAME_OVERHEAD_BYTES, MessageQueue } from './message-queue.js'
 
 describe('MessageQueue', () => {
-  it('behaves like an array, and counts bytes', () => {
-    fc.assert(
+  it('behaves like an array, and counts bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.oneof({ weight: 3, arbitrary: fc.nat({ max: 50 }) }, { weight: 2, arbitrary: fc.constant('shift' as const) }), {
           maxLength: 200,

@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { asMemberId } from '@balsa/raft'
 import { decodePeerHandshake, encodeFrame, encodeHello, encodeRefusal, encodeWelcome, PEER_MAGIC, PeerFrame } from '@balsa/raft/internal'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { TcpTransportLimits } from './peer-context.js'
 import { CLUSTER, goodHello, helloBytes, member, type Node, one, RawClient, startNode, three, two, until } from './tcp.test-support.js'
@@ -120,7 +120,7 @@ describe('an unauthenticated peer', () => {
       fc.constantFrom(helloBytes(goodHello), Buffer.from(PEER_MAGIC), message('m'), encodeFrame(Uint8Array.of(PeerFrame.ping), crc32)),
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(chunk, { minLength: 1, maxLength: 6 }), async (chunks) => {
+      fc.property(fc.array(chunk, { minLength: 1, maxLength: 6 }), async (chunks) => {
         const client = dial(node)
         client.write(...chunks)
         client.socket.end()

@@ -6,7 +6,7 @@ export type LookupResult = { readonly addresses: readonly string[] } | { readonl
 export type Lookup = (host: string, answer: (result: LookupResult) => void) => void
 
 const systemLookup: Lookup = (host, answer) => {
-  lookup(host, { all: true, verbatim: true }, (error, found) => {
+  lookup(host, { all: true, order: 'verbatim' }, (error, found) => {
     if (error !== null) answer({ failure: `the name ${host} cannot be resolved: ${error.code ?? error.message}` })
     else answer({ addresses: found.map(({ address }) => address) })
   })

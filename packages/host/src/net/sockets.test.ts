@@ -33,7 +33,9 @@ describe('listenAt', () => {
 
   it('reopens a port that it has just closed while another thread spawns processes', async () => {
     const spawner = new Worker(SPAWNER, { eval: true })
-    onTestFinished(async () => void (await spawner.terminate()))
+    onTestFinished(async () => {
+      await spawner.terminate()
+    })
     const at = { host: '127.0.0.1', port: await pickPort() }
     let spawned = 0
     spawner.on('message', () => spawned++)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { DeferredWork, defer } from './deferred-work.js'
 
@@ -90,9 +90,9 @@ describe('deferred work', () => {
     expect(loop.ran.map(([name]) => name)).toEqual(['b', 'c'])
   })
 
-  it('runs every task in order, and starts none after the budget is used up', () => {
+  it('runs every task in order, and starts none after the budget is used up', async () => {
     const task = fc.record({ ms: fc.integer({ min: 0, max: 9 }), children: fc.array(fc.integer({ min: 0, max: 9 }), { maxLength: 3 }) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(task, { maxLength: 40 }), (tasks) => {
         const loop = new Loop()
         const pushed: string[] = []

@@ -17,7 +17,7 @@ export interface DerElement {
 
 /** Yields the consecutive elements in `bytes`. Throws if one is truncated. */
 export function* derElements(bytes: Buffer): Generator<DerElement> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes[at + 1] ?? 0
     const lengthBytes = first < 0x80 ? 0 : first - 0x80
     const start = at + 2 + lengthBytes

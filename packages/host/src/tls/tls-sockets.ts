@@ -221,6 +221,7 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
  */
 export function onHandshakeFailure(server: Server, listener: (reason: string, socket: Socket, connection: Socket) => void): void {
   // Read the address now: Node.js caches it, so it is still available after a refused socket has closed.
+  // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect.
   server.prependListener('connection', (socket: Socket) => void socket.remoteAddress)
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket: TLSSocket & { readonly _parent?: Socket }) => {
     const connection = socket._parent ?? socket

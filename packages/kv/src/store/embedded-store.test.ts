@@ -236,7 +236,11 @@ describe('EmbeddedStore', () => {
 
   it('calls onClose once', async () => {
     let closed = 0
-    const { store, settle, outcome } = setup({ onClose: async () => void closed++ })
+    const { store, settle, outcome } = setup({
+      onClose: async () => {
+        closed++
+      },
+    })
     await settle(Promise.all([store.close(), store.close()]))
     expect(closed).toBe(1)
     expect(await outcome(store.put('k', 'v'))).toBe('STOPPED refused')

@@ -4,7 +4,7 @@ import { PAGE_BYTES } from './page.js'
 
 /** Yields the whole table in key order, `pageEntries` at a time. Concurrent writes after the current page may or may not be seen. */
 export function* allOf(tables: TableReader, table: Table, pageEntries: number): Generator<TableEntry, void, undefined> {
-  for (let from = ''; ; ) {
+  for (let from = ''; ;) {
     const page = tables.page(table, { from, to: null }, pageEntries, PAGE_BYTES)
     yield* page
     const last = page.at(-1)
@@ -16,7 +16,7 @@ export function* allOf(tables: TableReader, table: Table, pageEntries: number): 
 /** Counts the keys in the range, up to `limit`, which also bounds the work. */
 export function countOf(tables: TableReader, table: Table, { from, to }: TableRange, limit: number): number {
   let counted = 0
-  for (let next: ByteString | null = from; next !== null && counted < limit; ) {
+  for (let next: ByteString | null = from; next !== null && counted < limit;) {
     const { keys, rest } = tables.countSome(table, { from: next, to }, limit - counted)
     counted += keys
     next = rest

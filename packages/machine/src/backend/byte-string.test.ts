@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compareBytes, keyFromString, keyToString } from './byte-string.js'
 
 describe('keyToString', () => {
-  it('round-trips every key, regardless of earlier calls', () => {
+  it('round-trips every key, regardless of earlier calls', async () => {
     const key = fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.uint8Array({ minLength: 1, maxLength: 2 }))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(key, { maxLength: 200 }), (keys) => {
         for (const bytes of [...keys, ...keys]) expect([...keyFromString(keyToString(bytes))]).toEqual([...bytes])
       }),
@@ -19,9 +19,9 @@ describe('keyToString', () => {
 })
 
 describe('compareBytes', () => {
-  it('orders bytes like their ByteStrings', () => {
+  it('orders bytes like their ByteStrings', async () => {
     const key = fc.uint8Array({ maxLength: 3, max: 2 })
-    fc.assert(
+    await fc.assert(
       fc.property(key, key, (a, b) => {
         const [left, right] = [keyToString(a), keyToString(b)]
         expect(Math.sign(compareBytes(a, b))).toBe(left < right ? -1 : left > right ? 1 : 0)

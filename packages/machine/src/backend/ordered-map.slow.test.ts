@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { OrderedMap, type OrderedMapReader } from './ordered-map.js'
 
@@ -33,13 +33,13 @@ const entries = (map: OrderedMapReader<number>): [string, number][] =>
   map.page('', null, false, Number.POSITIVE_INFINITY).map(({ key, value }) => [key, value])
 
 describe('OrderedMap', () => {
-  it('matches a sorted Map, and its frozen versions never change', () => {
+  it('matches a sorted Map, and its frozen versions never change', async () => {
     const step = fc.oneof(
       { weight: 20, arbitrary: fc.record({ type: fc.constant('set' as const), key: fc.nat(600) }) },
       { weight: 16, arbitrary: fc.record({ type: fc.constant('delete' as const), key: fc.nat(600) }) },
       { weight: 1, arbitrary: fc.record({ type: fc.constant('cut' as const) }) },
     )
-    fc.assert(fc.property(fc.array(step, { minLength: 500, maxLength: 1500, size: 'max' }), check), { numRuns: 40 })
+    await fc.assert(fc.property(fc.array(step, { minLength: 500, maxLength: 1500, size: 'max' }), check), { numRuns: 40 })
   })
 
   it('grows, shrinks to empty and grows again, for any order of deletion', () => {
@@ -67,14 +67,14 @@ describe('OrderedMap', () => {
     expect(map.get('__proto__')).toBe(5)
   })
 
-  it('reads any range in both directions with any limit', () => {
+  it('reads any range in both directions with any limit', async () => {
     const map = new OrderedMap<number>()
     const all = Array.from({ length: 1500 }, (_, n) => ({ key: keyOf((n * 7) % 4096), value: n })).sort((a, b) => (a.key < b.key ? -1 : 1))
     for (const { key, value } of all) map.set(key, value)
     for (let n = 0; n < 1500; n += 3) map.delete(keyOf((n * 7) % 4096))
     const left = all.filter(({ value }) => value % 3 !== 0)
     const bound = fc.nat(5000).map(keyOf)
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(fc.constant(''), bound),
         fc.option(bound),

@@ -37,7 +37,7 @@ export interface BackendCapabilities {
 type Check = (fixture: BackendFixture) => Promise<void>
 
 function* numbers(seed: number): Generator<number, never, undefined> {
-  for (let state = seed; ; ) {
+  for (let state = seed; ;) {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
     yield state >>> 8
   }

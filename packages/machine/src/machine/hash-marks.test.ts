@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { HashMarks } from './hash-marks.js'
 
@@ -18,8 +18,8 @@ function marksOf(indexes: readonly number[], start = 0): HashMarks {
 const every = (last: number, step: number): number[] => Array.from({ length: Math.floor(last / step) }, (_, at) => (at + 1) * step)
 
 describe('HashMarks', () => {
-  it('records hash checkpoints at the same indexes, regardless of where a member started', () => {
-    fc.assert(
+  it('records hash checkpoints at the same indexes, regardless of where a member started', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 300 }), fc.nat(299), (steps, from) => {
         const indexes: number[] = []
         for (const step of steps) indexes.push((indexes.at(-1) ?? 0) + step)

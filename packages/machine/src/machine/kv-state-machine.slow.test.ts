@@ -1,5 +1,5 @@
 import { type AppliedCommand, asIndex, asTerm, type BalsaError, ManualClock } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand, isClockReading } from '../model/command.js'
 import { bytesEqual } from '../backend/byte-string.js'
@@ -376,7 +376,7 @@ describe('against the naive store', () => {
 
   it('matches the reference model on random commands and restores, and leaves earlier snapshots unchanged', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 100, maxLength: 300, size: 'max' }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 100, maxLength: 300, size: 'max' }), async (steps) => {
         const naive = new NaiveStore()
         let machine = new KvStateMachine()
         const reference = new KvStateMachine()
@@ -410,7 +410,7 @@ describe('against the naive store', () => {
         }
       }),
       // Disable shrinking, which would take minutes for such a long run.
-      { numRuns: 150, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },
+      { numRuns: 150, endOnFailure: true, plugins: [fc.interruptAfterTimeLimit(600_000, { failOnInterrupt: true })] },
     )
   }, 630_000)
 })

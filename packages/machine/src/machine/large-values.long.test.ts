@@ -204,7 +204,7 @@ describe('work on many large values is spread over event-loop iterations', () =>
     for (let at = 0; at < KEYS; at++) await member.inShortTurns(() => member.apply({ type: 'delete', stamp: null, key: keyOf(at) }))
     const request = { ...ALL, startRevision: before + 1, previous: false, noPut: false, noDelete: false }
     const watcher = await member.inShortTurns(async () => member.machine.watches.open(request, () => undefined))
-    for (let seen = 0; seen < KEYS; ) {
+    for (let seen = 0; seen < KEYS;) {
       const delivery = await member.inShortTurns(async () => watcher.pull(MIB))
       if (delivery?.type !== 'events') throw new Error(`nothing behind ${seen} events`)
       seen += delivery.events.length

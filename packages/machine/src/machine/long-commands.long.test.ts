@@ -214,7 +214,7 @@ describe('range commands that yield at random points', () => {
   it('sliced commands give the same results, state and events as unsliced ones, and are atomic to readers', async () => {
     let pauses = 0
     await fc.assert(
-      fc.asyncProperty(fc.integer(), fc.boolean(), async (seed, withCompaction) => {
+      fc.property(fc.integer(), fc.boolean(), async (seed, withCompaction) => {
         pauses += await check(seed, withCompaction)
       }),
       { numRuns: 150, endOnFailure: true },

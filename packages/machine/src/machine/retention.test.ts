@@ -161,7 +161,7 @@ it('keeps the ages of a year in a few hundred spans, and never overstates one', 
   let spans: readonly AgeSpan[] = []
   let nowMs = 0
   // Write ever more often, so that spans of every age have to be merged.
-  for (let leftMs = 365 * DAY; leftMs > 0; ) {
+  for (let leftMs = 365 * DAY; leftMs > 0;) {
     if (isSpanOver(spans, nowMs)) spans = withSpan(spans, writtenMs.length - 1, 0, nowMs)
     writtenMs.push(nowMs)
     const stepMs = 1 + random.int(Math.ceil(500 + leftMs / 100))

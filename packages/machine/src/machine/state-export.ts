@@ -91,7 +91,7 @@ export class StateExport {
       const blocks = this.#tables.page('history', { from, to: null }, PAGE_ENTRIES, PAGE_BYTES)
       if (blocks.length === 0) return
       for (const { key, value } of blocks) {
-        for (const block = new HistoryBlock(key, value); block.next(); ) if (block.revision >= fromRevision) yield block
+        for (const block = new HistoryBlock(key, value); block.next();) if (block.revision >= fromRevision) yield block
         from = `${key}\0`
       }
     }

@@ -200,7 +200,7 @@ const rangesIn = ({ compares, success, failure }: Txn): KeyRange[] => [
 ]
 
 function* scanToEnd(scan: RangeScan, hold: Hold, visit?: ScanQuery['visit']): Steps<RangeScan | null> {
-  for (let isOver = false; !isOver; ) {
+  for (let isOver = false; !isOver;) {
     isOver = scan.step(SCAN_STEP_KEYS)
     visit?.(scan.takeFound())
     if (!hold(scan.memoryBytes)) return null

@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 import { ByteReader, ByteWriter } from '@balsa/util/internal'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Command, decodeCommand, encodeCommand, refusalOf, type WriteStamp } from './command.js'
 import { ACCESSES, type AuthChange } from './auth-state.js'
@@ -131,15 +131,15 @@ describe('command codec', () => {
     all.forEach((encoded, at) => expect(decodeCommand(encoded)).toEqual({ type: 'put', stamp: null, key, value: values[at] }))
   })
 
-  it.each(TYPES)('round-trips %s with every kind of stamp', (type) => {
+  it.each(TYPES)('round-trips %s with every kind of stamp', async (type) => {
     const roundTrips = (given: Command): void => {
       expect(decodeCommand(encodeCommand(given))).toEqual(given)
     }
-    for (const commands of commandsOf(type)) fc.assert(fc.property(commands, roundTrips))
+    for (const commands of commandsOf(type)) await fc.assert(fc.property(commands, roundTrips))
   })
 
-  it('round-trips every kind of stamp from cluster version 8 on, whichever version introduced the command', () => {
-    fc.assert(
+  it('round-trips every kind of stamp from cluster version 8 on, whichever version introduced the command', async () => {
+    await fc.assert(
       fc.property(fc.oneof(...STAMPS), fc.integer({ min: 1, max: 8 }), (stamp, kindVersion) => {
         const writer = new ByteWriter(64)
         writeStamp(writer, stamp, 8, kindVersion)
@@ -154,8 +154,8 @@ describe('command codec', () => {
     for (const number of Object.values(Wrapper)) expect(kindNumbered(number)).toBeUndefined()
   })
 
-  it('rejects mutated or truncated bytes with a BalsaError, unless they encode a command exactly', () => {
-    fc.assert(
+  it('rejects mutated or truncated bytes with a BalsaError, unless they encode a command exactly', async () => {
+    await fc.assert(
       fc.property(command, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (given, position, flip, cut) => {
         const whole = encodeCommand(given)
         const at = position % whole.length

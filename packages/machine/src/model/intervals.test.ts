@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Bounds } from './key-range.js'
 import { covers, merged } from './intervals.js'
@@ -16,8 +16,8 @@ describe('intervals', () => {
     expect(merged([{ from: 'b', to: 'a' }])).toEqual([])
   })
 
-  it('covers() is true exactly when the merged ranges contain every key of the requested range', () => {
-    fc.assert(
+  it('covers() is true exactly when the merged ranges contain every key of the requested range', async () => {
+    await fc.assert(
       fc.property(fc.array(bounds, { maxLength: 6 }), bounds, (all, asked) => {
         // Include keys between two letters, and after the last one.
         const keys = [...LETTERS, 'i'].flatMap((key) => [key, `${key}!`])

@@ -205,13 +205,5 @@ export interface KvStats {
 
 export type KvQuery = GetQuery | GetsQuery | StatsQuery | RangeQuery | ScanQuery | TxnQuery | LeaseQuery | LeasesQuery | LeaseTimesQuery
 export type KvAnswer =
-  | GetAnswer
-  | GetsAnswer
-  | KvStats
-  | RangeAnswer
-  | ScanAnswer
-  | TxnAnswer
-  | LeaseAnswer
-  | LeasesAnswer
-  | LeaseTimesAnswer
+  GetAnswer | GetsAnswer | KvStats | RangeAnswer | ScanAnswer | TxnAnswer | LeaseAnswer | LeasesAnswer | LeaseTimesAnswer
 export type AnswerOf<Query extends KvQuery> = Extract<KvAnswer, { readonly type: Query['type'] }>

@@ -157,7 +157,7 @@ function blockForNames(tables: TableReader & Partial<OutlineReader>, key: ByteSt
   const outline = tables.historyOutline?.(key)
   let needsRecords = false
   if (outline !== undefined)
-    for (const block = new HistoryBlock(key, outline); block.next(); ) needsRecords ||= (block.flags & EventFlag.inChains) !== 0
+    for (const block = new HistoryBlock(key, outline); block.next();) needsRecords ||= (block.flags & EventFlag.inChains) !== 0
   return new HistoryBlock(key, outline === undefined || needsRecords ? valueOf(tables, key) : outline)
 }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Command } from '../model/command.js'
 import { type RangeRequest, SORT_TARGETS } from '../model/key-range.js'
 import { type Compare, COMPARE_RESULTS, type Txn, type TxnOperation } from '../model/txn.js'

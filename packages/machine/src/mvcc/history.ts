@@ -118,7 +118,7 @@ export function walkHistory(tables: TableReader, revision: number, place: number
       if (!isBefore && !visit(first)) return
     }
   }
-  for (let from = first === undefined ? '' : `${first.key}\0`; ; ) {
+  for (let from = first === undefined ? '' : `${first.key}\0`; ;) {
     const blocks = tables.page('history', { from, to: null }, PAGE_BLOCKS)
     for (const { key, value } of blocks) {
       const block = new HistoryBlock(key, value)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { allOf } from '../backend/all-of.js'
 import { keyFromString as bytes } from '../backend/byte-string.js'
@@ -39,8 +39,8 @@ const step = fc.oneof(
   fc.record({ aheadMs: fc.constantFrom(0, 0, 1, 500, -500, 2500, -2500, 10_000, -10_000, WALL, -WALL), isNewTerm: fc.boolean() }),
 )
 
-it('ends each key at the earlier of its two deadlines, for good, and at the revisions of the model', () => {
-  fc.assert(
+it('ends each key at the earlier of its two deadlines, for good, and at the revisions of the model', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const machine = new DrivenMachine()
       const model = new NaiveStore()

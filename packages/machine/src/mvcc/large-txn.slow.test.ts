@@ -38,7 +38,7 @@ it('refuses a transaction whose range reads overlap too many of its own writes',
   expect([plan(1024) === 'TOO_LARGE', plan(1025)]).toEqual([false, 'TOO_LARGE'])
 }, 60_000)
 
-it('reports DUPLICATE_KEY exactly if two operations on one path through the branches write the same key', () => {
+it('reports DUPLICATE_KEY exactly if two operations on one path through the branches write the same key', async () => {
   const key = fc.constantFrom(...'abcdefgh'.split(''))
   const single = fc.oneof(
     key.map(put),
@@ -63,7 +63,7 @@ it('reports DUPLICATE_KEY exactly if two operations on one path through the bran
     operation.type === 'delete' ? isIn(boundsOf(operation), name) : operation.type === 'put' && keyToString(operation.key) === name
   const hasDuplicate = (path: TxnOperation[]) =>
     path.some((a) => a.type === 'put' && path.filter((b) => writes(b, keyToString(a.key))).length > 1)
-  fc.assert(
+  await fc.assert(
     fc.property(list(2), (operations) => (txnRefusal(txn(operations)) !== null) === paths(operations).some(hasDuplicate)),
     { seed: 1, numRuns: 5000 },
   )

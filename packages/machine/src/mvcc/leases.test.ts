@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { TableReader } from '../backend/backend.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
@@ -27,14 +27,14 @@ class Leases {
 }
 
 describe('LeaseClock', () => {
-  it('caches an earliest deadline that matches the tables after any sequence of grants, renewals and expiries', () => {
+  it('caches an earliest deadline that matches the tables after any sequence of grants, renewals and expiries', async () => {
     const step = fc.record({
       kind: fc.constantFrom('set', 'set', 'end', 'ask'),
       id: fc.bigInt(0n, 9n),
       ttlMs: fc.integer({ min: 1, max: 50 }),
       passedMs: fc.nat(20),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const leases = new Leases()
         let timeMs = 1

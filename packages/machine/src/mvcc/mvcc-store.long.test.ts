@@ -1,5 +1,5 @@
 import { asIndex, asTerm } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
@@ -41,7 +41,7 @@ describe('the store compared with the reference model (`NaiveStore`)', () => {
   it('matches the reference model on 100,000 random commands and queries, across restores, compactions and expiries', async () => {
     let done = 0
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 200, maxLength: 400, size: 'max' }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 200, maxLength: 400, size: 'max' }), async (steps) => {
         const naive = new NaiveStore()
         const reference = new KvStateMachine()
         let machine = new KvStateMachine()
@@ -68,7 +68,7 @@ describe('the store compared with the reference model (`NaiveStore`)', () => {
         expect(await snapshotOf(machine)).toBe(await snapshotOf(reference))
         done += steps.length
       }),
-      { numRuns: 360, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },
+      { numRuns: 360, endOnFailure: true, plugins: [fc.interruptAfterTimeLimit(600_000, { failOnInterrupt: true })] },
     )
     expect(done).toBeGreaterThan(100_000)
   }, 630_000)

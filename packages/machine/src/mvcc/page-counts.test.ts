@@ -56,7 +56,7 @@ describe('a range that is read page by page', () => {
     const counts: (number | null)[] = []
     let key = bytes('k')
     let revision = 0
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const visited: KeyEntry[] = []
       const page = await store.read({ key, revision, limit: PAGE }, way === 'visited' ? (found) => visited.push(...found) : undefined)
       counts.push(page.count)

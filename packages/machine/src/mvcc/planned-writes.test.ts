@@ -46,8 +46,8 @@ describe('PlannedWrites', () => {
     maxModRevision: fc.constantFrom(0, 0, 4),
   })
 
-  it('bounds the response size of a range that follows writes, exactly if the range has no limit or filter', () => {
-    fc.assert(
+  it('bounds the response size of a range that follows writes, exactly if the range has no limit or filter', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(key, value), { maxLength: 12 }),
         fc.uniqueArray(fc.tuple(key, value), { maxLength: 3, selector: ([name]) => name }),

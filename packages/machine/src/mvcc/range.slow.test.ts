@@ -45,8 +45,8 @@ describe('RangeScan', () => {
   }) as fc.Arbitrary<RangeRequest>
   const revision = fc.constantFrom(null, COUNT)
 
-  it('gives the same result for any step sizes', () => {
-    fc.assert(
+  it('gives the same result for any step sizes', async () => {
+    await fc.assert(
       fc.property(request, revision, fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1 }), (asked, at, steps) => {
         const scan = new RangeScan(store.reader, asked, at)
         for (let taken = 0; !scan.step(steps[taken % steps.length] ?? 1); taken++) expect(taken).toBeLessThan(100_000)

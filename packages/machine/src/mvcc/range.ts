@@ -131,7 +131,7 @@ export class RangeScan {
 
   /** Reads about `keys` keys, fewer if their values are large. Returns whether the scan is finished. */
   step(keys: number): boolean {
-    for (let left = keys; left > 0 && !this.#finished; ) {
+    for (let left = keys; left > 0 && !this.#finished;) {
       left -= this.#advance(left)
       if (this.#reader.endsStep()) break
     }

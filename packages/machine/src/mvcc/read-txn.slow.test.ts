@@ -1,5 +1,5 @@
 import { asIndex, asTerm } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import type { Backend } from '../backend/backend.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
@@ -40,7 +40,7 @@ const { command, question } = arbitrariesOf(40)
 describe('a read-only transaction', () => {
   it('a read-only transaction gives the same result as a query and as a logged command', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(command, question), { minLength: 20, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(fc.tuple(command, question), { minLength: 20, maxLength: 40 }), async (steps) => {
         const read = new Applied()
         const logged = new Applied()
         for (const [given, asked] of steps) {

@@ -33,8 +33,8 @@ function sorted(entries: readonly KeyEntry[], limit: number, step: () => number)
 }
 
 describe('SortedEntries', () => {
-  it('returns the first entries in order, for any step sizes', () => {
-    fc.assert(
+  it('returns the first entries in order, for any step sizes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(1000), { maxLength: 3000, size: 'max' }),
         fc.oneof(fc.constant(Number.POSITIVE_INFINITY), fc.integer({ min: 1, max: 2000 })),

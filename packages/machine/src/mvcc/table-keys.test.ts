@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { behindPrefix, pastEnd, pastFrom, pastKey, versionOf } from './table-keys.js'
 
@@ -6,8 +6,8 @@ const key = fc.array(fc.constantFrom(0, 1, 0x61, 0xfe, 0xff), { minLength: 1, ma
 const revision = fc.constantFrom(1, 255, 256, 0xffff_ffff, 0x1_0000_0000, Number.MAX_SAFE_INTEGER - 1)
 
 describe('table keys', () => {
-  it('orders versions by key and then revision, for any key bytes', () => {
-    fc.assert(
+  it('orders versions by key and then revision, for any key bytes', async () => {
+    await fc.assert(
       fc.property(key, revision, key, revision, (a, aRevision, b, bRevision) => {
         const [first, second] = [pastKey(a, aRevision), pastKey(b, bRevision)]
         expect(versionOf(first)).toEqual({ key: a, revision: aRevision })
@@ -17,8 +17,8 @@ describe('table keys', () => {
     )
   })
 
-  it('escapes every zero byte of a padded key', () => {
-    fc.assert(
+  it('escapes every zero byte of a padded key', async () => {
+    await fc.assert(
       fc.property(key, fc.nat(40), key, (start, zeros, end) => {
         const padded = start + '\0'.repeat(zeros) + end
         expect(pastFrom(padded)).toBe(`${padded.split('\0').join('\0\u00ff')}\0\0`)

@@ -1,5 +1,5 @@
 import { asMemberId, type MembershipChange } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { AdminAnswer, AdminRequest } from './admin.js'
 
 const natural = fc.oneof(fc.nat(200), fc.maxSafeNat())

@@ -1,7 +1,7 @@
 import { BalsaError, ERROR_FAMILIES, type ErrorCode } from '@balsa/raft'
 import { FrameDecoder } from '@balsa/raft/internal'
 import { ByteWriter } from '@balsa/util/internal'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { keyToString } from '../backend/byte-string.js'
 import { encodeCommand } from '../model/command.js'
@@ -230,8 +230,8 @@ function survives(body: Uint8Array, position: number, flip: number, cut: boolean
 }
 
 describe('client protocol', () => {
-  it('round-trips every request', () => {
-    fc.assert(
+  it('round-trips every request', async () => {
+    await fc.assert(
       fc.property(request, (given) => {
         const decoded = decodeRequest(requestBody(given))
         if (decoded.type === 'write') expect({ type: decoded.type, id: decoded.id, command: decoded.command }).toEqual(given)
@@ -249,10 +249,10 @@ describe('client protocol', () => {
     expect(() => decodeRequest(body)).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
   })
 
-  it('round-trips every response', () => {
+  it('round-trips every response', async () => {
     const event = { type: 'delete', key: new Uint8Array(0), record: null, previous: null, revision: 0 } as const
     const smallestEvents: ServerResponse = { type: 'events', id: 1, watched: { revision: 0, position: 0, more: false, events: [event] } }
-    fc.assert(
+    await fc.assert(
       fc.property(response, (given) => {
         expect(decodeResponse(responseBody(given))).toEqual(given)
       }),
@@ -260,8 +260,8 @@ describe('client protocol', () => {
     )
   })
 
-  it('decoding rejects every truncated frame, and throws only MALFORMED or VERSION_MISMATCH for a flipped byte', () => {
-    fc.assert(
+  it('decoding rejects every truncated frame, and throws only MALFORMED or VERSION_MISMATCH for a flipped byte', async () => {
+    await fc.assert(
       fc.property(request, response, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (asked, answered, position, flip, cut) => {
         survives(requestBody(asked), position, flip, cut, decodeRequest)
         survives(responseBody(answered), position, flip, cut, decodeResponse)
@@ -270,8 +270,8 @@ describe('client protocol', () => {
     )
   })
 
-  it('decoding random bytes throws only MALFORMED or VERSION_MISMATCH', () => {
-    fc.assert(
+  it('decoding random bytes throws only MALFORMED or VERSION_MISMATCH', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), (garbage) => {
         survives(garbage, 0, 0, false, decodeRequest)
         survives(garbage, 0, 0, false, decodeResponse)

@@ -22,7 +22,7 @@ export class LastRevision {
       const version = versionOf(key)
       this.#add(version.revision, u32At(keyToString(value), 0), version.key, DELETION)
     } else if (table === 'history') {
-      for (const event = new HistoryBlock(key, value); event.next(); )
+      for (const event = new HistoryBlock(key, value); event.next();)
         if (event.isDeletion) this.#add(event.revision, event.place, event.name, DELETION)
     }
   }

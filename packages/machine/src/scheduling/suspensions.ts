@@ -60,6 +60,7 @@ export class Suspensions {
 
   #checkLater(): void {
     this.#timer = this.#clock.setTimer(CHECK_EVERY_MS, () => {
+      // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect.
       void this.totalMs
       this.#checkLater()
     })

@@ -157,7 +157,9 @@ it('an unauthorized watch ends at once, even without flow-control credit', async
 
 it('reports the position of a quiet watch only when a compaction passes the last one reported', async () => {
   const positions: number[] = []
-  const send = (response: ServerResponse) => void (response.type === 'events' && positions.push(response.watched.position))
+  const send = (response: ServerResponse) => {
+    if (response.type === 'events') positions.push(response.watched.position)
+  }
   const connection = { send, writable: () => true, now: () => clock.now(), turns }
   const streams = new WatchStreams({ watches: machine.watches, barrier: async () => {} }, connection, 1)
   streams.open(1, { ...EVERYTHING, key: Uint8Array.of(1), rangeEnd: new Uint8Array(0), startRevision: 0 }, KIB)

@@ -80,7 +80,7 @@ export class HistoryPass {
     if (this.#revision < history.compactedRevision) this.#skipCompacted(history.compactedRevision, ready)
     let finished = false
     // Stop early if no watchers remain, which happens when all of them reach their limit of pending revisions.
-    for (let left = limit; left > 0 && !finished && this.#members.size > 0; ) {
+    for (let left = limit; left > 0 && !finished && this.#members.size > 0;) {
       const visited = this.#page(history, Math.min(left, PAGE_EVENTS), timer)
       finished = visited === null
       left = timer.isUp() ? 0 : left - (visited ?? 0)

@@ -1,5 +1,5 @@
 import { asIndex, asTerm, type Clock } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
@@ -279,7 +279,7 @@ class World {
 describe('random watchers compared with a list of all events', () => {
   it('random watchers receive each matching event once and in order, or learn that it was compacted', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 100, maxLength: 250, size: 'max' }),
         fc.boolean(),
         fc.constantFrom(0, 2000, 1_000_000),
@@ -303,7 +303,7 @@ describe('random watchers compared with a list of all events', () => {
           world.finish()
         },
       ),
-      { numRuns: 60, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },
+      { numRuns: 60, endOnFailure: true, plugins: [fc.interruptAfterTimeLimit(600_000, { failOnInterrupt: true })] },
     )
   }, 630_000)
 })

@@ -182,7 +182,7 @@ export class WatchHub {
     this.#revision = revision
     if (!this.#journal.isOpen) return
     const events = this.#journal.take()
-    for (let at = 0; at < events.length; ) at = this.#matchRevision(events, at)
+    for (let at = 0; at < events.length;) at = this.#matchRevision(events, at)
     this.#updateJournal()
     this.#scheduleSlice()
     this.#notifyReady()
@@ -476,7 +476,7 @@ export class WatchHub {
   #collect(state: WatcherState, { revision, first, last }: PendingRevision, budget: number, isEnough: () => boolean): Taken | null {
     const events: StoreEvent[] = []
     let bytes = 0
-    for (let place = first; place <= last; ) {
+    for (let place = first; place <= last;) {
       // Stopping here is safe: the event at `last` always matches the watcher, so another delivery will follow.
       if (place > first && isEnough()) return { events, bytes, nextPlace: place }
       const page = this.#events.page(revision, place, last)

@@ -33,7 +33,7 @@ export function unpackEvent(event: StoreEvent, withPrevious: boolean): StoreEven
   const { createRevision, modRevision, version, lease, value: pack } = record
   const events: StoreEvent[] = []
   let { previous } = event
-  for (let start = MARKER.length + 1; start <= pack.length; ) {
+  for (let start = MARKER.length + 1; start <= pack.length;) {
     const found = pack.indexOf(LINE_BREAK, start)
     const end = found === -1 ? pack.length : found
     const message: KeyValueRecord = { createRevision, modRevision, version, lease, value: pack.subarray(start, end) }

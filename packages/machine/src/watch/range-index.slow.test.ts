@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Bounds } from '../model/key-range.js'
 import { RangeIndex } from './range-index.js'
@@ -15,8 +15,8 @@ const step = fc.oneof(
 )
 
 describe('RangeIndex', () => {
-  it('finds the same items as a linear search', () => {
-    fc.assert(
+  it('finds the same items as a linear search', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
         const index = new RangeIndex<number>()
         const list: { readonly item: number; readonly bounds: Bounds }[] = []

@@ -91,7 +91,7 @@ export class AbandonedLocks {
       if (dueMs > Date.now()) nextMs = Math.min(nextMs, dueMs)
       else await store.execute({ type: 'leaseRevoke', stamp: null, lease }, { untilMs })
     }
-    for (let from = ledger.first; ; ) {
+    for (let from = ledger.first; ;) {
       const { answer } = await store.readWithAge({ type: 'leases', from }, read)
       const leases = answer.leases.slice(0, CONCURRENT_LEASES).filter((id) => isLockLease(id) && id < ledger.end)
       await Promise.all(leases.map(endIfDue))

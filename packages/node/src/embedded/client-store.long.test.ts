@@ -52,7 +52,9 @@ describe('clientIfUnlisted', { timeout: 60_000 }, () => {
     const client = await opening
     expect([client.isClient, a.isClient, existsSync(join(root, 'web'))]).toEqual([true, false, false])
     const mirror = await client.mirror({ prefix: 'k' })
-    client.queue<string>('mail').work(async ({ data }) => void (await a.put('k', data)))
+    client.queue<string>('mail').work(async ({ data }) => {
+      await a.put('k', data)
+    })
     await a.queue<string>('mail').add('sent')
     await expect.poll(() => mirror.get('k')?.text(), EVENTUALLY).toBe('sent')
     await new KeyvBalsa(client).set('cached', '1')

@@ -82,7 +82,9 @@ it('grows a single node into a cluster with its data, and names the missing peer
   await expect(open('a', { openTimeoutMs: 100 })).rejects.toMatchObject({ code: 'DEADLINE', message })
   const waiting = new AbortController()
   const ignore = () => undefined
-  const warn = (_: object, text: string) => void (text.includes('is waiting') && waiting.abort())
+  const warn = (_: object, text: string) => {
+    if (text.includes('is waiting')) waiting.abort()
+  }
   const logger = { debug: ignore, info: ignore, warn, error: ignore }
   await expect(open('a', { signal: waiting.signal, logger })).rejects.toMatchObject({ code: 'ABORTED', message })
   await expect(open('b', { dataDir: join(directory, 'a') })).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })

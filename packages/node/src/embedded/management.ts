@@ -52,10 +52,7 @@ const adminOf = (member: Member): MembershipAdmin => ({
 })
 
 export type ManagementRequest =
-  | MembershipRequest
-  | BackupRequest
-  | (MembershipCall & { readonly type: 'status' })
-  | (MembershipCall & { readonly type: 'metrics' })
+  MembershipRequest | BackupRequest | (MembershipCall & { readonly type: 'status' }) | (MembershipCall & { readonly type: 'metrics' })
 
 function status(member: Member): StoreStatus {
   const own = member.status()

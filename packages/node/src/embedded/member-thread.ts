@@ -198,7 +198,7 @@ export class MemberThread implements MemberHandle {
     return portConnection(local)
   }
 
-  #send(message: ToMember, transfer: readonly MessagePort[] = []): void {
+  #send(message: ToMember, transfer: MessagePort[] = []): void {
     this.#control.postMessage(message, transfer)
   }
 

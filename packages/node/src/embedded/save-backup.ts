@@ -66,7 +66,7 @@ async function writeAndRename(path: string, write: (file: FileHandle) => Promise
 }
 
 async function* bytesOf(file: FileHandle): AsyncGenerator<Uint8Array> {
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const { buffer, bytesRead } = await file.read({ buffer: new Uint8Array(COPY_BYTES), position })
     if (bytesRead === 0) return
     position += bytesRead

@@ -68,7 +68,7 @@ it('lets a clean-up page through a full store while the history gives way, and t
       .catch(({ code }: { code: string }) => code)
   await Promise.all(Array.from({ length: 64 }, (_, at) => put(`k/${at}`)))
   await expect.poll(() => put('k/0'), LONG_WAIT).toBe('NO_SPACE')
-  for (let from = 'k/', more = true; more; ) {
+  for (let from = 'k/', more = true; more;) {
     const page = await store.range({ from, to: 'k0' }, { limit: 8 })
     for (const entry of page.entries) await store.delete(entry.key)
     from = `${page.entries.at(-1)?.keyText()}\0`

@@ -12,9 +12,7 @@ export type ThreadCall =
   | { readonly type: 'close' }
 
 export type ToMember =
-  | (ThreadCall & { readonly id: number })
-  | { readonly type: 'abort' }
-  | { readonly type: 'connect'; readonly port: MessagePort }
+  (ThreadCall & { readonly id: number }) | { readonly type: 'abort' } | { readonly type: 'connect'; readonly port: MessagePort }
 
 export type FromMember =
   | { readonly type: 'result'; readonly id: number; readonly result: unknown }

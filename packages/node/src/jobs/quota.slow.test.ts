@@ -58,7 +58,11 @@ it('a job that has used its attempts does not run again while the store is too f
   let [ballast, runs, refusals] = [0, 0, 0]
   const fill = (): Promise<unknown> => store.put(`ballast/${ballast++}`, new Uint8Array(512 * 1024)).catch((error: unknown) => error)
   await expect.poll(fill, LONG_WAIT).toMatchObject({ code: 'NO_SPACE' })
-  queue.work(() => Promise.reject(new Error(`run ${++runs}`)), { onError: (_, id) => void (id === null && runs > 0 && ++refusals) })
+  queue.work(() => Promise.reject(new Error(`run ${++runs}`)), {
+    onError: (_, id) => {
+      if (id === null && runs > 0) ++refusals
+    },
+  })
   await expect.poll(() => refusals, LONG_WAIT).toBeGreaterThan(2)
   await store.delete({ prefix: 'ballast/' })
   await expect.poll(() => queue.counts(), LONG_WAIT).toMatchObject({ dead: 1 })

@@ -140,7 +140,10 @@ it.each([false, true])(
       const handler = async (job: Job<string>): Promise<void> => {
         running.add(job.data)
         await instance.sleep(job.data === 'poison' ? 100 : 300)
-        if (job.data !== 'poison') return void (await job.commit([append(`done/${job.data}`, 'x')]).finally(() => running.delete(job.data)))
+        if (job.data !== 'poison') {
+          await job.commit([append(`done/${job.data}`, 'x')]).finally(() => running.delete(job.data))
+          return
+        }
         crashes.push([...running])
         instance.kill()
         world.crash(world.member(at), 'test')

@@ -160,7 +160,7 @@ export class SupervisedReplica {
   }
 
   async *#events(options: EventStreamOptions = {}): AsyncGenerator<ReplicaEvent> {
-    for (let done: Replica | null = null; options.signal?.aborted !== true; ) {
+    for (let done: Replica | null = null; options.signal?.aborted !== true;) {
       const replica: Replica = this.#current
       if (replica !== done) yield* replica.events(options)
       else if (this.#parts.lifecycle.reopensAfter(await replica.closed)) await Promise.race([pause(), this.#parts.lifecycle.superseded])

@@ -270,7 +270,7 @@ export class Decoder {
   /** Decodes about `bytes` more bytes, and returns whether any remain. */
   next(bytes: number): boolean {
     const reader = this.#reader
-    for (const end = reader.offset + bytes; reader.offset < end; ) {
+    for (const end = reader.offset + bytes; reader.offset < end;) {
       if (this.#left > 0) {
         this.#left--
         this.#addEntry(this.#tags[this.#current], this.#objects[this.#current] as object)

@@ -61,7 +61,7 @@ function compactedRevisionOf(file: BoltFile): number {
 function fieldsOf(message: Uint8Array): { readonly numbers: Record<number, bigint>; readonly bytes: Record<number, Uint8Array[]> } {
   const numbers: Record<number, bigint> = {}
   const bytes: Record<number, Uint8Array[]> = {}
-  for (const reader = new Reader(message, 'etcd record'); reader.more(); ) {
+  for (const reader = new Reader(message, 'etcd record'); reader.more();) {
     const tag = reader.tag()
     if ((tag & 7) === 0) numbers[tag >>> 3] = reader.int64Big()
     else if ((tag & 7) === 2) (bytes[tag >>> 3] ??= []).push(reader.bytes())

@@ -88,7 +88,7 @@ export async function startMemoryMember(maxTxnOperations: number, wallMs: () => 
 }
 
 function* leasesEndingNow(machine: KvStateMachine): Generator<bigint> {
-  for (let from = 0n, more = machine.advanceAtMs === machine.timeMs + 1; more; ) {
+  for (let from = 0n, more = machine.advanceAtMs === machine.timeMs + 1; more;) {
     const page = machine.query({ type: 'leases', from })
     for (const lease of page.leases) {
       if (machine.query({ type: 'lease', lease, withKeys: false, keysFrom: '' }).lease?.remainingMs === 0) yield lease

@@ -89,7 +89,7 @@ export class Cluster {
   /** Runs all pending promise callbacks. Otherwise one could run during a pause but later in a replay, and the two runs would differ. */
   async settle(): Promise<void> {
     const { scheduler } = this.world
-    for (let executed = -1; executed !== scheduler.executed; ) {
+    for (let executed = -1; executed !== scheduler.executed;) {
       executed = scheduler.executed
       scheduler.unsettled = true
       await this.world.run(scheduler.nowMs)

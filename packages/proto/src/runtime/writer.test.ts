@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Reader } from './reader.js'
 import { Writer } from './writer.js'
@@ -38,9 +38,9 @@ describe('test vectors', () => {
   })
 })
 
-it('round-trips numbers of every integer type', () => {
+it('round-trips numbers of every integer type', async () => {
   const numbers = fc.oneof(fc.maxSafeInteger(), fc.integer(), fc.constantFrom(...Array.from({ length: 53 }, (_, bit) => 2 ** bit)))
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, (value) => {
       const reader = (call: (writer: Writer) => void): Reader => new Reader(Uint8Array.from(written(call)), 'test')
       expect(reader((writer) => writer.int64Value(value)).int64()).toBe(value)
@@ -106,9 +106,9 @@ describe('the shared buffer', () => {
     }
   })
 
-  it('writes the same bytes for any size hint', () => {
+  it('writes the same bytes for any size hint', async () => {
     const lengths = fc.integer({ min: 0, max: 100_000 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(lengths, lengths), { maxLength: 6 }), (cases) => {
         const write = (writer: Writer, length: number, expectedBytes: number) => {
           writer.begin(expectedBytes)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { asMemberId, type Configuration, foundingConfiguration, type MemberId } from './types.js'
 import { decodeConfiguration, encodeConfiguration } from './configuration-codec.js'
@@ -47,8 +47,8 @@ const joins = (id: number, replaces: number | null = null) => ({
 const malformed = (text: string) => expect.objectContaining({ code: 'MALFORMED', message: expect.stringContaining(text) })
 
 describe('configuration codec', () => {
-  it('round-trips every configuration', () => {
-    fc.assert(
+  it('round-trips every configuration', async () => {
+    await fc.assert(
       fc.property(configurations, (configuration) => {
         expect(decodeConfiguration(encodeConfiguration(configuration))).toEqual(configuration)
       }),
@@ -106,8 +106,8 @@ describe('configuration codec', () => {
     }
   })
 
-  it('refuses mutated bytes, or decodes them to a value with exactly that encoding', () => {
-    fc.assert(
+  it('refuses mutated bytes, or decodes them to a value with exactly that encoding', async () => {
+    await fc.assert(
       fc.property(configurations, fc.nat(), fc.integer({ min: 1, max: 255 }), (configuration, where, change) => {
         const bytes = encodeConfiguration(configuration).slice()
         const at = where % bytes.length

@@ -124,8 +124,7 @@ export type SnapshotTransferStep = 'begun' | 'opened' | 'advanced' | 'restarted'
  * `minIndex`, and its result is a `snapshotOpened` or `snapshotReadFailed` input, unless the handle is closed first.
  */
 export type SnapshotHandleEffect =
-  | { readonly type: 'open'; readonly peer: MemberId; readonly minIndex: LogIndex }
-  | { readonly type: 'close'; readonly peer: MemberId }
+  { readonly type: 'open'; readonly peer: MemberId; readonly minIndex: LogIndex } | { readonly type: 'close'; readonly peer: MemberId }
 
 /** Events for logs and metrics. The protocol does not depend on them. */
 export type CoreEvent =

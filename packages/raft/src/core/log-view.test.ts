@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Entry } from '../base/types.js'
 import { asIndex, asTerm, EntryType } from '../base/types.js'
@@ -185,8 +185,8 @@ class Comparison {
 }
 
 describe('LogView', () => {
-  it('agrees with a plain list after any appends, truncations, writes, compactions, evictions and resets', () => {
-    fc.assert(
+  it('agrees with a plain list after any appends, truncations, writes, compactions, evictions and resets', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const comparison = new Comparison()
         for (const step of list) comparison.run(step)

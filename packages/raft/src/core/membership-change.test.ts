@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeConfiguration, encodeConfiguration } from '../base/configuration-codec.js'
 import type { Configuration, Member, MemberId } from '../base/types.js'
@@ -222,8 +222,8 @@ describe('any sequence of accepted changes', () => {
     for (const one of gone) expect(after.removed).toContain(one)
   }
 
-  it('any sequence of accepted changes preserves quorum overlap, voters with data, unique ids and member roles', () => {
-    fc.assert(
+  it('any sequence of accepted changes preserves quorum overlap, voters with data, unique ids and member roles', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(anyChange, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (list) => {
         let now = foundingConfiguration(ids(1, 2, 3).map((one) => member(one, { address: '', name: '' })))
         const gone = new Set<MemberId>()
@@ -244,13 +244,13 @@ describe('any sequence of accepted changes', () => {
     )
   })
 
-  it('mayFollow accepts a configuration only if the old and new quorums overlap', () => {
+  it('mayFollow accepts a configuration only if the old and new quorums overlap', async () => {
     const plain = (voters: readonly MemberId[]): Configuration => ({
       ...foundingConfiguration(ids(1, 2, 3, 4, 5).map((one) => member(one))),
       voters,
     })
     const some = fc.subarray(ids(1, 2, 3, 4, 5), { minLength: 1 })
-    fc.assert(
+    await fc.assert(
       fc.property(some, some, some, fc.boolean(), (a, b, c, joint) => {
         const [from, to] = [joint ? { ...plain(a), votersOutgoing: c } : plain(a), plain(b)]
         // mayFollow may be conservative, but never unsafe.

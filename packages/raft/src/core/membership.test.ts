@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Configuration } from '../base/types.js'
 import { asIndex, asMemberId } from '../base/types.js'
@@ -18,8 +18,8 @@ const steps = fc.array(
 )
 
 describe('Membership', () => {
-  it('returns the same configuration for each index as a simple model, after random operations', () => {
-    fc.assert(
+  it('returns the same configuration for each index as a simple model, after random operations', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const membership = new Membership(numbered(1), asIndex(0), [])
         let base = 0

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Configuration, MemberId } from '../base/types.js'
 import { asMemberId, foundingConfiguration } from '../base/types.js'
@@ -29,8 +29,8 @@ const valuesOfAll = fc.array(fc.integer({ min: 0, max: 9 }), { minLength: 7, max
 const votesOfAll = fc.array(fc.constantFrom(true, false, null), { minLength: 7, maxLength: 7 })
 
 describe('quorumValue', () => {
-  it('is the largest value that some quorum has reached, by brute force', () => {
-    fc.assert(
+  it('is the largest value that some quorum has reached, by brute force', async () => {
+    await fc.assert(
       fc.property(configurations, valuesOfAll, (configuration, values) => {
         const valueOf = (id: MemberId): number => values[id - 1] ?? 0
         const quorums = subsets(allIds).filter((subset) => isQuorum(subset, configuration))
@@ -43,8 +43,8 @@ describe('quorumValue', () => {
     )
   })
 
-  it('does not depend on the order of the voters', () => {
-    fc.assert(
+  it('does not depend on the order of the voters', async () => {
+    await fc.assert(
       fc.property(configurations, valuesOfAll, (configuration, values) => {
         const valueOf = (id: MemberId): number => values[id - 1] ?? 0
         const turned = { ...configuration, voters: [...configuration.voters].reverse() }
@@ -53,8 +53,8 @@ describe('quorumValue', () => {
     )
   })
 
-  it("the quorum value never decreases when one member's value increases", () => {
-    fc.assert(
+  it("the quorum value never decreases when one member's value increases", async () => {
+    await fc.assert(
       fc.property(configurations, valuesOfAll, fc.constantFrom(...allIds), (configuration, values, raised) => {
         const before = quorumValue(configuration, (id) => values[id - 1] ?? 0)
         const after = quorumValue(configuration, (id) => (values[id - 1] ?? 0) + (id === raised ? 5 : 0))
@@ -86,8 +86,8 @@ describe('majorityValue', () => {
 })
 
 describe('voteResult', () => {
-  it('an election is won with a quorum, and lost once no quorum is possible (checked by brute force)', () => {
-    fc.assert(
+  it('an election is won with a quorum, and lost once no quorum is possible (checked by brute force)', async () => {
+    await fc.assert(
       fc.property(
         configurations.filter(({ voters }) => voters.length > 0),
         votesOfAll,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId } from '../base/types.js'
 import { Reads } from './reads.js'
@@ -36,8 +36,8 @@ const followerSteps: fc.Arbitrary<FollowerStep[]> = fc.array(
 )
 
 describe('reads on a leader', () => {
-  it('each read on a leader completes once, with the index of a round that began after it arrived', () => {
-    fc.assert(
+  it('each read on a leader completes once, with the index of a round that began after it arrived', async () => {
+    await fc.assert(
       fc.property(leaderSteps, (steps) => {
         const reads = new Reads(0)
         let commit = 1
@@ -81,8 +81,8 @@ describe('reads on a leader', () => {
 })
 
 describe('reads on a follower', () => {
-  it('each read on a follower completes once, and never through a request that was sent before it arrived', () => {
-    fc.assert(
+  it('each read on a follower completes once, and never through a request that was sent before it arrived', async () => {
+    await fc.assert(
       fc.property(followerSteps, (steps) => {
         const reads = new Reads(1000)
         const retryAfterMs = 100

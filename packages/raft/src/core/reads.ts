@@ -2,8 +2,7 @@ import type { LogIndex, MemberId } from '../base/types.js'
 
 /** The source of a read: a local caller, or a follower on behalf of its callers. */
 export type ReadOrigin =
-  | { readonly kind: 'local'; readonly ref: number }
-  | { readonly kind: 'remote'; readonly from: MemberId; readonly request: number }
+  { readonly kind: 'local'; readonly ref: number } | { readonly kind: 'remote'; readonly from: MemberId; readonly request: number }
 
 /** A follower's ReadIndex request, with the reads that arrived since its previous one. */
 interface PendingRequest {

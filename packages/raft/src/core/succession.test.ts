@@ -49,7 +49,7 @@ describe('on unchanged facts', () => {
   // The backoff may hide any peer from a leader. This holds even then, and for any number of members.
   it('no chain of handovers returns to where it began', () => {
     let left = KINDS.map((facts) => member(1, facts))
-    for (let before = Infinity; left.length < before; ) {
+    for (let before = Infinity; left.length < before;) {
       before = left.length
       left = left.filter((leader, _, all) => all.some((peer) => advantageOf(peer, leader) !== null))
     }

@@ -72,7 +72,9 @@ async function runMember(
     },
     change: (changes, call) => lifecycle.front.change(changes, call),
     closed: lifecycle.stopped,
-    close: async (options) => void (await Promise.all([lifecycle.front.replica.close(options), lifecycle.close({})])),
+    close: async (options) => {
+      await Promise.all([lifecycle.front.replica.close(options), lifecycle.close({})])
+    },
   }
 }
 

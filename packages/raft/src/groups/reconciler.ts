@@ -201,7 +201,10 @@ export class Reconciler<Opened extends OpenedMember> {
   /** A leader never drops its own entries, so in the same term the commit index proves that the configuration is committed. */
   async #settle(leader: Replica, seen: { readonly lastIndex: number; readonly term: number }, command: ListCommand): Promise<void> {
     for (let status = leader.status(); status.state === 'running' && status.term === seen.term; status = leader.status()) {
-      if (status.commitIndex >= seen.lastIndex) return void (await this.record(command))
+      if (status.commitIndex >= seen.lastIndex) {
+        await this.record(command)
+        return
+      }
       await this.#pause(POLL_MS)
     }
   }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { crc32 } from './crc32.js'
 
@@ -18,8 +18,8 @@ describe('crc32', () => {
     expect(crc32(new Uint8Array(0))).toBe(0)
   })
 
-  it('agrees with the reference implementation, in one call and incrementally', () => {
-    fc.assert(
+  it('agrees with the reference implementation, in one call and incrementally', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(), (data, cut) => {
         const at = data.length === 0 ? 0 : cut % data.length
         expect(crc32(data)).toBe(slow(data))

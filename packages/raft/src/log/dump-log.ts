@@ -47,7 +47,7 @@ async function* dumpSegment(fileSystem: FileSystem, path: string, crc32: Crc32):
     for (let batch = await scanner.next(); batch !== null; batch = await scanner.next()) {
       const { fileOffset } = batch
       const end = batch.bodyStart + batch.header.bodyBytes
-      for (let at = batch.bodyStart; at < end; ) {
+      for (let at = batch.bodyStart; at < end;) {
         const decoded = decodeRecord(batch.bytes, at, crc32, (offset) => `${path} (byte ${fileOffset + offset})`)
         const { sequence, size, record } = decoded
         yield { type: 'record', path, offset: fileOffset + at, sizeBytes: size, batch: batch.header.number, sequence, record }

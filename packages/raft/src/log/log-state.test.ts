@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { asIndex, type Entry, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import { LogState } from './log-state.js'
@@ -53,8 +53,8 @@ class NaiveLog {
 }
 
 describe('LogState and PositionIndex', () => {
-  it('LogState and PositionIndex match a plain array after appends, truncations, compactions and evictions', () => {
-    fc.assert(
+  it('LogState and PositionIndex match a plain array after appends, truncations, compactions and evictions', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const state = new LogState(EMPTY)
         const positions = new PositionIndex()

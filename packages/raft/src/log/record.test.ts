@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { asIndex, asTerm, type Entry, EntryType } from '../base/types.js'
 import { crc32 } from './crc32.js'
@@ -58,7 +58,7 @@ function decode(batch: Uint8Array): { records: LogRecord[]; sequences: number[];
   const header = decodeBatchHeader(batch, 0, crc32)
   if (header === null || crc32(batch.subarray(BATCH_HEADER_BYTES, BATCH_HEADER_BYTES + header.bodyBytes)) !== header.bodyCrc) return null
   const found = { records: [] as LogRecord[], sequences: [] as number[], lasts: [] as boolean[] }
-  for (let at = BATCH_HEADER_BYTES; at < BATCH_HEADER_BYTES + header.bodyBytes; ) {
+  for (let at = BATCH_HEADER_BYTES; at < BATCH_HEADER_BYTES + header.bodyBytes;) {
     const decoded = decodeRecord(batch, at, crc32, where)
     found.records.push(decoded.record)
     found.sequences.push(decoded.sequence)
@@ -69,8 +69,8 @@ function decode(batch: Uint8Array): { records: LogRecord[]; sequences: number[];
 }
 
 describe('batches and records', () => {
-  it('batches round-trip and fill whole sectors', () => {
-    fc.assert(
+  it('batches round-trip and fill whole sectors', async () => {
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 12 }), fc.integer({ min: 1, max: 2 ** 47 }), (records, firstSequence) => {
         const batch = encode(records, firstSequence)
         expect(batch.length % SECTOR_BYTES).toBe(0)
@@ -126,8 +126,8 @@ describe('batches and records', () => {
     )
   })
 
-  it('arbitrary bytes either decode to a record or fail with CORRUPT', () => {
-    fc.assert(
+  it('arbitrary bytes either decode to a record or fail with CORRUPT', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 16, maxLength: 200 }), (bytes) => {
         try {
           decodeRecord(bytes, 0, null, where)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { asMemberId } from '../base/types.js'
@@ -27,7 +27,7 @@ const HEADER: SegmentHeader = {
 }
 
 describe('segment names and headers', () => {
-  it('segment headers round-trip, and other file names are not mistaken for segments', () => {
+  it('segment headers round-trip, and other file names are not mistaken for segments', async () => {
     const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
     const header = fc.record({
       identity: fc.record({ clusterId: number, memberId: number.map(asMemberId) }),
@@ -37,7 +37,7 @@ describe('segment names and headers', () => {
       firstSequence: number,
       capacity: number,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(header, (value) => {
         expect(decodeSegmentHeader(encodeSegmentHeader(value, crc32), 'x', crc32)).toEqual(value)
       }),

@@ -229,7 +229,7 @@ export async function fileChecksum(handle: FileHandle, length: number, crc32: Cr
 
 /** The first `length` bytes of a file, in chunks. Throws CORRUPT (fatal) if it is shorter. */
 export async function* chunksOf(handle: FileHandle, length: number): AsyncGenerator<Uint8Array, void, undefined> {
-  for (let position = 0; position < length; ) {
+  for (let position = 0; position < length;) {
     const chunk = await handle.read(position, Math.min(READ_BYTES, length - position))
     if (chunk.length === 0) return corrupt(handle.path, position, 'the file is shorter than it was')
     yield chunk

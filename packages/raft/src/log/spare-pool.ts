@@ -164,7 +164,7 @@ export class SparePool {
     const path = this.#newPath()
     const handle = await fileSystem.open(path, 'create')
     try {
-      for (let position = 0; position < bytes; ) {
+      for (let position = 0; position < bytes;) {
         handle.write(position, ZEROS.subarray(0, Math.min(ZEROS.length, bytes - position)))
         position += ZEROS.length
         if (position >= bytes || (position % SYNCED_BYTES === 0 && isInBackground())) await syncDisposable(handle)

@@ -20,7 +20,7 @@ async function wait(startsAtMs: number, limitMs = Infinity) {
     afterMs: peer?.state === UP ? 0 : limitMs,
     reason: '',
   })).then(elapsedMs)
-  for (const endMs = Math.min(startsAtMs, limitMs) + 2000; elapsedMs() < endMs; ) await clock.advanceAsync(50)
+  for (const endMs = Math.min(startsAtMs, limitMs) + 2000; elapsedMs() < endMs;) await clock.advanceAsync(50)
   return { probes, decidedAtMs: await decided }
 }
 

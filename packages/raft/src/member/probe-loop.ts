@@ -46,7 +46,7 @@ export async function awaitDecision<Decided extends Timed>(
     peer.probedAtMs = clock.now()
     wake()
   }
-  for (let held = { afterMs: Infinity, sinceMs: 0 }; ; ) {
+  for (let held = { afterMs: Infinity, sinceMs: 0 }; ;) {
     const known = new Map(followed.map((peer) => [entryOf(peer), peer]))
     followed = loop.follow?.(listed).map((member) => known.get(entryOf(member)) ?? unprobed(member)) ?? []
     const decision = decideOn([...listed, ...followed.filter(respondsAs)])

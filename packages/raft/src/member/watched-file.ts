@@ -116,7 +116,12 @@ export class WatchedFile {
       path: first.path,
       ...(first.readSync && { readSync: (position: number, into: Uint8Array) => current().readSync?.(position, into) ?? 0 }),
       write: (position, data) => this.#write(current(), position, data),
-      datasync: () => (pause() === null ? current().datasync() : later(async (handle) => void (await handle.datasync()))),
+      datasync: () =>
+        pause() === null
+          ? current().datasync()
+          : later(async (handle) => {
+              await handle.datasync()
+            }),
       size: () => later((handle) => handle.size()),
       read: (position, length, memory) => later((handle) => handle.read(position, length, memory)),
       truncate: (size) => later((handle) => this.#truncate(handle, size)),

@@ -38,7 +38,7 @@ export class Retries {
   }
 
   async repeat<Result>(policy: RetryPolicy, error: unknown, attempt: () => Promise<Result>): Promise<Result> {
-    for (const pauseAfter = this.#pauses(policy); ; ) {
+    for (const pauseAfter = this.#pauses(policy); ;) {
       await this.#clock.sleep(pauseAfter(error))
       try {
         return await attempt()
@@ -49,7 +49,7 @@ export class Retries {
   }
 
   repeatBlocking<Result>(policy: RetryPolicy, error: unknown, attempt: () => Result): Result {
-    for (const pauseAfter = this.#pauses(policy); ; ) {
+    for (const pauseAfter = this.#pauses(policy); ;) {
       this.#clock.block(pauseAfter(error))
       try {
         return attempt()

@@ -26,7 +26,7 @@ export async function* commandsAfter(store: StoreOptions, index: number): AsyncG
   const { log, logDirectory, snapshot } = read
   const lastIndex = asIndex(log.discard ? (snapshot?.meta.index ?? 0) : log.state.lastIndex)
   const files = { ...store, ...log.place, directory: logDirectory, names: await store.fileSystem.list(logDirectory) }
-  for (let next = index + 1; next <= lastIndex; ) {
+  for (let next = index + 1; next <= lastIndex;) {
     const entries = log.discard ? [] : await readEntriesFromDisk(files, asIndex(next), lastIndex, BATCH_BYTES)
     if (entries.length === 0) throw new BalsaError('CORRUPT', `the log in ${logDirectory} lacks entry ${next}`)
     yield* commandsIn(entries)

@@ -90,7 +90,7 @@ function endAfter(record: LogRecord, lastIndex: number): number {
 
 function endOfBatch({ bytes, bodyStart, header }: ScannedBatch, before: number, crc32: Crc32): number {
   let lastIndex = before
-  for (let at = bodyStart; at < bodyStart + header.bodyBytes; ) {
+  for (let at = bodyStart; at < bodyStart + header.bodyBytes;) {
     const decoded = intactRecord(bytes, at, crc32)
     if (decoded === null) break
     lastIndex = endAfter(decoded.record, lastIndex)
@@ -104,7 +104,7 @@ function rebuild(site: BatchSite, crc32: Crc32, copyOf: (index: number) => Entry
   const { bytes, place, records } = site
   const encoder = new BatchEncoder(crc32, SECTOR_BYTES)
   encoder.begin(site.firstSequence)
-  for (let { lastIndex } = site, isLast = false; !isLast; ) {
+  for (let { lastIndex } = site, isLast = false; !isLast;) {
     const intact = intactRecord(bytes, place.offset + encoder.usedBytes, crc32)
     let record = intact?.record
     if (record === undefined) {

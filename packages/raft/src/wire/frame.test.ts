@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { encodeFrame, encodeFrames, FrameDecoder, frameHead, writeFrame } from './frame.js'
@@ -25,8 +25,8 @@ describe('frames', () => {
     expect(frame.subarray(8)).toEqual(body)
   })
 
-  it('every encoder function produces the same frame', () => {
-    fc.assert(
+  it('every encoder function produces the same frame', async () => {
+    await fc.assert(
       fc.property(fc.nat({ max: 255 }), fc.uint8Array({ maxLength: 100 }), (type, content) => {
         const expected = encodeFrame(Uint8Array.of(type, ...content), crc32)
         const writer = new ByteWriter()
@@ -43,8 +43,8 @@ describe('frames', () => {
 })
 
 describe('FrameDecoder', () => {
-  it('returns the same frames however the stream is split, with and without a magic preamble', () => {
-    fc.assert(
+  it('returns the same frames however the stream is split, with and without a magic preamble', async () => {
+    await fc.assert(
       fc.property(bodies, fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1 }), fc.boolean(), (sent, cuts, withMagic) => {
         const frames = encodeFrames(sent, crc32)
         const stream = withMagic ? Uint8Array.of(...PEER_MAGIC, ...frames) : frames
@@ -74,8 +74,8 @@ describe('FrameDecoder', () => {
     expect(received).toEqual(sent)
   })
 
-  it('never returns a frame with a flipped bit: it throws MALFORMED or waits for more bytes', () => {
-    fc.assert(
+  it('never returns a frame with a flipped bit: it throws MALFORMED or waits for more bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 100 }), fc.nat(), (body, where) => {
         const stream = encodeFrame(body, crc32).slice()
         const bit = where % (stream.length * 8)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LANES } from '../ports/transport.js'
 import { asMemberId } from '../base/types.js'
@@ -36,9 +36,9 @@ describe('peer handshake', () => {
     expect(new TextDecoder().decode(CLIENT_MAGIC)).toBe('BALSAC\0\x01')
   })
 
-  it('round-trips hello, welcome and refusal', () => {
+  it('round-trips hello, welcome and refusal', async () => {
     const id = fc.maxSafeNat().map((value) => Math.max(1, value))
-    fc.assert(
+    await fc.assert(
       fc.property(id, id, fc.constantFrom(...LANES), fc.string({ maxLength: 200 }), (clusterId, member, lane, text) => {
         const one = { ...hello, clusterId, memberId: asMemberId(member), lane, incarnation: clusterId, peerAddress: text }
         expect(decodePeerHandshake(encodeHello(one))).toEqual({ type: 'hello', hello: one })
@@ -92,8 +92,8 @@ describe('peer handshake', () => {
     expect(() => decodePeerHandshake(body)).toThrowError(malformed)
   })
 
-  it('decodes arbitrary bytes or fails with MALFORMED', () => {
-    fc.assert(
+  it('decodes arbitrary bytes or fails with MALFORMED', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (body) => {
         try {
           decodePeerHandshake(body)

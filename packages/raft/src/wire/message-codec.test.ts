@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { BalsaError, ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import type { AppendEntries, Health, Message, MessageType } from '../core/messages.js'
@@ -186,16 +186,16 @@ const refuses = (bytes: Uint8Array, field: string) => {
 }
 
 describe('message codec', () => {
-  it.each(Object.entries(ARBITRARIES))('round-trips every %s', (_type, arbitrary) => {
-    fc.assert(
+  it.each(Object.entries(ARBITRARIES))('round-trips every %s', async (_type, arbitrary) => {
+    await fc.assert(
       fc.property(arbitrary, (message) => {
         expect(decodeMessage(encodeMessage(message))).toEqual(message)
       }),
     )
   })
 
-  it('refuses mutated bytes, or decodes them to a message with exactly that encoding', () => {
-    fc.assert(
+  it('refuses mutated bytes, or decodes them to a message with exactly that encoding', async () => {
+    await fc.assert(
       fc.property(
         anyMessage,
         fc.array(fc.tuple(fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 4 }),
@@ -219,8 +219,8 @@ describe('message codec', () => {
     )
   })
 
-  it('never crashes on garbage', () => {
-    fc.assert(
+  it('never crashes on garbage', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         try {
           decodeMessage(bytes)
@@ -250,8 +250,8 @@ describe('message codec', () => {
     expect(first).toEqual(copy)
   })
 
-  it('encodes snapshot chunks only into buffers that the transport has released', () => {
-    const [chunk] = fc.sample(installSnapshot, 1)
+  it('encodes snapshot chunks only into buffers that the transport has released', async () => {
+    const [chunk] = await fc.sample(installSnapshot, { numRuns: 1 })
     if (chunk?.type !== 'installSnapshot') throw new Error('an InstallSnapshot was asked for')
     const snapshot = { ...chunk.snapshot, sizeBytes: 1_000_000 }
     const encode = (fill: number) => encodeMessage({ ...chunk, snapshot, offset: 0, data: new Uint8Array(100_000).fill(fill) })
@@ -269,10 +269,9 @@ describe('message codec', () => {
     expect(encodeMessage({ ...chunk, snapshot, data: new Uint8Array(200_000) }).length).toBeGreaterThan(200_000)
   })
 
-  it('puts votes and heartbeats in the control lane, apart from bulk data', () => {
-    const lanes = Object.values(ARBITRARIES)
-      .map((arbitrary) => fc.sample(arbitrary, 1)[0])
-      .map((m) => (m === undefined ? [] : [m.type, laneOf(m)]))
+  it('puts votes and heartbeats in the control lane, apart from bulk data', async () => {
+    const samples = await Promise.all(Object.values(ARBITRARIES).map((arbitrary) => fc.sample(arbitrary, { numRuns: 1 })))
+    const lanes = samples.flat().map((message) => [message.type, laneOf(message)])
     expect(Object.fromEntries(lanes)).toEqual({
       appendEntries: 'append',
       appendEntriesResponse: 'append',

@@ -103,7 +103,9 @@ it('waits for the real I/O of every group on one clock', async () => {
   const open = (directory: string): FileSum => new FileSum(directory)
   const front = await testCluster({ initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
   const groups = [await testCluster({ open, sharesClockWith: front }), await testCluster({ open, seed: 2, sharesClockWith: front })]
-  onTestFinished(async () => void (await Promise.all(groups.map((group) => group.close()))))
+  onTestFinished(async () => {
+    await Promise.all(groups.map((group) => group.close()))
+  })
   for (const command of COMMANDS) await Promise.all([front.commands.add(1), ...groups.map((group) => group.propose(command))])
   await front.advance(1000)
   expect(groups.flatMap((group) => group.members.map((member) => group.query(member, 'sum')))).toEqual([210, 210, 210, 210, 210, 210])

@@ -23,7 +23,9 @@ it.each([1, 2, 3])('Encoder encodes the state as it was at the start, even if it
 
 it('encoding and decoding pause inside one large array, and preserve shared references across pauses', async () => {
   let pauses = 0
-  const pause = async () => void pauses++
+  const pause = async () => {
+    pauses++
+  }
   const items = Array.from({ length: 140_000 }, (_, n) => ({ n }))
   const parts = await collect(new Captures(pause).encode([...items, items[0], items.at(-1)]))
   expect(pauses).toBeGreaterThan(15)

@@ -15,7 +15,7 @@ it('serves streams and single calls over a WebSocket, with the checks of the gat
     const messages = on(socket, 'message')
     await once(socket, 'open')
     socket.send(JSON.stringify(message))
-    return { socket, next: async (): Promise<unknown> => JSON.parse(String((await messages.next()).value[0])) }
+    return { socket, next: async (): Promise<unknown> => JSON.parse(String((await messages.next()).value?.[0])) }
   }
   const pair = { key: btoa('k'), value: btoa('v'.repeat(200_000)) }
   const range = async (protocols?: string[], headers?: object) => (await open('kv/range', { key: pair.key }, protocols, headers)).next()

@@ -57,7 +57,9 @@ it('restarts from its own tables, including after it installed a snapshot', asyn
   const back = await restart(away)
   expect(keysOf(back)).toBe(200)
   let restored = 0
-  back.replica.on('restored', () => void restored++)
+  back.replica.on('restored', () => {
+    restored++
+  })
   // The status shows the new keys before the restore has ended and the event is emitted.
   await eventually(() => keysOf(back) === 2600 && restored > 0)
   expect(restored).toBe(1)

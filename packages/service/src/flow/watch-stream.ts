@@ -267,7 +267,7 @@ export class WatchStream {
     this.#partlySent = watch
     const response = this.#output.beginEvents()
     response.add(first.events)
-    for (let isWhole = false; !isWhole; ) {
+    for (let isWhole = false; !isWhole;) {
       await this.#host.turns.next()
       if (this.#closed) return true
       const next = this.#pull(watch)

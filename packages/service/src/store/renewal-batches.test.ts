@@ -10,7 +10,10 @@ it('batches lease renewals into less than a third of the fsyncs and messages of 
   await cluster.run(store.execute({ type: 'leaseGrant', stamp: null, lease: 1n, ttlMs: 5000 }, cluster.deadline))
   const costOf = async (command: ClientCommand) => {
     let fsyncs = 0
-    for (const { fileSystem } of cluster.members) fileSystem.beforeSync = async () => void fsyncs++
+    for (const { fileSystem } of cluster.members)
+      fileSystem.beforeSync = async () => {
+        fsyncs++
+      }
     const { sent } = cluster.network.counters()
     const calls = []
     for (let count = 0; count < 200; count++) {

@@ -110,7 +110,7 @@ export class SimFile extends MemoryFile {
     this.segment = segmentOf(bytes.subarray(0, SECTOR_BYTES))
     this.batches = []
     if (this.segment === null) return
-    for (let at = SECTOR_BYTES; at < bytes.length; ) {
+    for (let at = SECTOR_BYTES; at < bytes.length;) {
       const batch = readBatch(bytes, at, at)
       const before = this.batches.at(-1)
       if (batch === null || batch.segment !== this.segment || (before !== undefined && batch.number !== before.number + 1)) return

@@ -60,7 +60,9 @@ export const LASTING_FAULTS = {
     alternate(arena, halfMs, halfMs, set('add'), set('delete'))
   },
   crashLoop: ({ arena }, victim) => {
-    const start = (): void => void (victim.out || victim.start())
+    const start = (): void => {
+      if (!victim.out) victim.start()
+    }
     alternate(arena, DOWN_MS, UP_MS, () => arena.world.crash(victim, 'loop'), start)
   },
 } satisfies Record<string, LastingFault>

@@ -92,7 +92,7 @@ function rememberedSequence(peer: SimMember, victim: SimMember): number {
   if (file === undefined) return 0
   const reader = new ByteReader(file.read(4, Infinity))
   const row = (): number[] => [reader.varint('id'), reader.varint('term'), reader.varint('sequence')]
-  for (row(); reader.remaining > 0; ) {
+  for (row(); reader.remaining > 0;) {
     const [id, , sequence = 0] = row()
     if (id === victim.id) return sequence
   }

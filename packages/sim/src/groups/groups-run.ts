@@ -276,7 +276,7 @@ export class GroupsRun {
   /** Advances time until `find` finds no fault. Returns a fault that outlasts the time limit. */
   async #lasting(find: () => string | undefined): Promise<string | undefined> {
     const { world } = this
-    for (const endMs = world.nowMs + HEAL_MS; find() !== undefined && world.nowMs < endMs; ) await world.run(world.nowMs + POLL_MS)
+    for (const endMs = world.nowMs + HEAL_MS; find() !== undefined && world.nowMs < endMs;) await world.run(world.nowMs + POLL_MS)
     return find()
   }
 

@@ -26,7 +26,7 @@ function drillOf(world: World, members: KvMembers) {
     return isDone
   }
   const commits = async (command: Command): Promise<boolean> => {
-    for (const untilMs = world.nowMs + RECOVERY_MS; world.nowMs < untilMs; ) if (await attempt(command)) return true
+    for (const untilMs = world.nowMs + RECOVERY_MS; world.nowMs < untilMs;) if (await attempt(command)) return true
     return false
   }
   const isHealthy = () =>

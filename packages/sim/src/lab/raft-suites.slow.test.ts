@@ -63,10 +63,14 @@ describe('the tester', () => {
       t.connect(leader + 1)
       return t
     }
-    const leader = await custom(async (lab) => void (await (await isolated(lab)).leader()))
+    const leader = await custom(async (lab) => {
+      await (await isolated(lab)).leader()
+    })
     expect(leader.failure).toContain('got none')
     expect(leader.seconds).toBeGreaterThan(4.5)
-    const agreement = await custom(async (lab) => void (await (await isolated(lab)).agree(1, 1, true)))
+    const agreement = await custom(async (lab) => {
+      await (await isolated(lab)).agree(1, 1, true)
+    })
     expect(agreement.failure).toContain('within 10 s')
   })
 

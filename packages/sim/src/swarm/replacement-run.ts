@@ -116,7 +116,7 @@ export class ReplacementRun {
     world.crashPerCall = random.pick([0, 0.002])
     // Inject a fault at each step of the replacement, when a log gains a configuration, or else after a while.
     const steps = (): string => this.#machines.map(({ life }) => shapeOf(life?.core?.configuration)).join()
-    for (const untilMs = world.nowMs + FAULTS_MS; world.nowMs < untilMs; ) {
+    for (const untilMs = world.nowMs + FAULTS_MS; world.nowMs < untilMs;) {
       const before = steps()
       await world.run(world.nowMs + random.next() * 6000, () => steps() !== before)
       const place = random.pick(lost)

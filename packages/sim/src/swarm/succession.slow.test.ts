@@ -31,7 +31,7 @@ function cutLink({ network }: World, one: SimMember, other: SimMember): void {
 /** Writes at the member five times a second, for `ms` or until a write succeeds. Each write has a second. */
 async function writeAt(world: World, member: SimMember, bytes: number, ms: number, until: 'end' | 'success') {
   const counts = { succeeded: 0, failed: 0 }
-  for (const untilMs = world.nowMs + ms; world.nowMs < untilMs && (until === 'end' || counts.succeeded === 0); ) {
+  for (const untilMs = world.nowMs + ms; world.nowMs < untilMs && (until === 'end' || counts.succeeded === 0);) {
     const write = replicaOf(member).propose(new Uint8Array(bytes), { forward: true, timeoutMs: 1000 })
     counts[(await outcomeWithin(world, 1100, write)).state === 'fulfilled' ? 'succeeded' : 'failed']++
     await holdsWithin(world, 200, () => false)

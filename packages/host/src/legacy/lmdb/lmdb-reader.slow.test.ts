@@ -1,5 +1,5 @@
 import { MemoryBackend } from '@balsa/machine/internal'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { digestOf, fixture, OLD_FILE, oldDisk } from '../../storage/disk-backend.test-support.js'
 import { withChecksum } from './checksum.js'
@@ -80,7 +80,7 @@ it('either reads the right contents or throws CORRUPT when any kind of page is c
   const { pageBytes, kinds } = pagesOf(await readerOf(pristine))
   const needed = ['catalog leaf', 'state leaf', 'current branch', 'longKeys leaf', 'changeBuffer leaf', 'overflow tail']
   expect([...kinds.keys()]).toEqual(expect.arrayContaining(needed))
-  const numbers = fc.sample(fc.noBias(fc.nat()), { seed: SEED, numRuns: 2000 * ROUNDS })
+  const numbers = await fc.sample(fc.noBias(fc.nat()), { seed: SEED, numRuns: 2000 * ROUNDS })
   const draw: Draw = (below) => (numbers.pop() as number) % below
   const refused = new Set<string>()
   for (const [kind, pages] of kinds) {

@@ -59,7 +59,7 @@ function bufferRecord(file: RawFile, { root, depth }: Tree, name: string): Buffe
 }
 
 function* decodeBlock(block: Buffer): Generator<LmdbChange, void> {
-  for (let at = 0; at < block.length; ) {
+  for (let at = 0; at < block.length;) {
     const keyEnd = at + HEAD_BYTES + block.readUInt16LE(at + 2)
     const end = keyEnd + block.readUInt32LE(at + 4)
     const value = block[at + 1] === Kind.deletion ? null : new Uint8Array(block.subarray(keyEnd, end - CHECKSUM_BYTES))
@@ -82,7 +82,7 @@ export function* stagedChanges(file: RawFile, { root, depth }: Tree): Generator<
 
 function decodeChunk(parts: readonly Uint8Array[]): LmdbChange[] {
   const changes: LmdbChange[] = []
-  for (const reader = new ByteReader(new Uint8Array(Buffer.concat(parts)), 'staged changes'); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(new Uint8Array(Buffer.concat(parts)), 'staged changes'); reader.remaining > 0;) {
     const table = TABLES[reader.u8('table')] ?? reader.fail('table', 'unknown')
     const [kind, key] = [reader.u8('kind'), keyToString(reader.bytes('key'))]
     if (kind === Kind.put) changes.push({ table, key, value: reader.bytes('value') })

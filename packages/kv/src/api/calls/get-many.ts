@@ -24,7 +24,7 @@ export async function getMany(
   const budget = new Budget(environment, 'getMany', options)
   const found: (KeyValue | null)[] = []
   let { revision = 0 } = options
-  for (let size = DEFAULT_TXN_OPERATIONS; found.length < keys.length; ) {
+  for (let size = DEFAULT_TXN_OPERATIONS; found.length < keys.length;) {
     const success = keys.slice(found.length, found.length + size).map((key) => ({ type: 'range', key, revision }) as const)
     try {
       // The read that fixes the revision waits for the earlier writes to all keys.

@@ -19,7 +19,7 @@ export async function leaseInfo(id: bigint, options: LeaseInfoOptions, runQuery:
   checkCall('leaseInfo', options)
   const { keys: withKeys = false } = options
   const keys: Uint8Array[] = []
-  for (let keysFrom = ''; ; ) {
+  for (let keysFrom = ''; ;) {
     const from = keysFrom
     const { lease, revision } = await runQuery(() => ({ type: 'lease', lease: toLease(id), withKeys, keysFrom: from }), leaseAnswer)
     if (lease === null) return null

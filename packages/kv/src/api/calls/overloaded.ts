@@ -12,6 +12,7 @@ export function overloaded(bytes: number, calls: number, pendingBytes: number): 
     hint: 'Await earlier calls before making more.',
   })
   // Until its stack is first read, an error keeps the functions on it alive, and with their closures the refused value.
+  // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect.
   if (bytes >= LARGE_CALL_BYTES) void error.stack
   return error
 }

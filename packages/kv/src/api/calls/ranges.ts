@@ -40,7 +40,7 @@ export async function* entriesOf(
   const cut = cutOf(options)
   let left = options.limit === undefined ? Number.POSITIVE_INFINITY : toNumber(options.limit, 'limit', 1)
   let revision = options.revision ?? 0
-  for (let range = toKeyRange(selection); left > 0; ) {
+  for (let range = toKeyRange(selection); left > 0;) {
     const request = { ...PLAIN_RANGE, ...cut, ...range, revision, counted: false, limit: Math.min(left, PAGE_ENTRIES) }
     const page = await runQuery({ type: 'range', request, maxBytes: MAX_PAGE_BYTES })
     if (revision === 0) revision = page.revision

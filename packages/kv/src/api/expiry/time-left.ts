@@ -19,7 +19,7 @@ export async function readWithTtl(
   key: Uint8Array,
   options: () => CallOptions,
 ): ReturnType<typeof getWithTtl> {
-  for (let ended = 0n; ; ) {
+  for (let ended = 0n; ;) {
     const entry = await store.get(key, options())
     if (entry === null) return null
     if (entry.lease === 0n) return Object.assign(entry, { remainingMs: Number.POSITIVE_INFINITY })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { Span } from './footprint.js'
 import { KeyIndex } from './key-index.js'
@@ -11,9 +11,9 @@ const KEYS = Array.from({ length: 120 }, (_, at) => keyOf(at))
 const has = (spans: readonly Span[], key: string): boolean =>
   spans.some((one) => (typeof one === 'string' ? one === key : one.from <= key && key < one.to))
 
-it('finds the latest earlier item that shares a key', () => {
+it('finds the latest earlier item that shares a key', async () => {
   const given = fc.array(fc.record({ spans: fc.array(span, { maxLength: 5 }), stays: fc.boolean() }), { maxLength: 60, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(given, (records) => {
       const items = records.map((record, id) => ({ ...record, id, keys: KEYS.filter((key) => has(record.spans, key)) }))
       const index = new KeyIndex<(typeof items)[number]>()

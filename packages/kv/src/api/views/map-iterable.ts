@@ -36,7 +36,9 @@ export function toWatch<Event>(iterator: AsyncIterator<Event>): Watch<Event> {
       await iterator.return?.()
       return { done: true, value: undefined }
     },
-    close: async () => void (await watch.return()),
+    close: async () => {
+      await watch.return()
+    },
     [Symbol.asyncIterator]: () => watch,
     [Symbol.asyncDispose]: () => watch.close(),
   }

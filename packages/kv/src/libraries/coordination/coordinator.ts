@@ -186,7 +186,7 @@ class HeldPlace implements Leadership {
     const { signal } = this
     const waiting = new Waiting(this.#environment.clock, 'holding', { signal })
     // Watch from the key's creation. If that revision is compacted, `untilDeleted` returns, and the next watch starts at `checkKey`'s read.
-    for (let revision = this.fencingToken; !signal.aborted; ) {
+    for (let revision = this.fencingToken; !signal.aborted;) {
       try {
         await untilDeleted(this.#environment, this.fence, revision, signal)
         if (!signal.aborted) revision = await this.checkKey(signal)
@@ -272,7 +272,7 @@ class QueueElection implements Election {
   }
 
   async #search(options: ReadOptions, keysOnly = false): Promise<First> {
-    for (let bound = 0; ; ) {
+    for (let bound = 0; ;) {
       const { entries, more, revision } = await this.#environment.store.range(
         { prefix: this.#prefix },
         { ...options, keysOnly, sortBy: 'createRevision', limit: PAGE_KEYS, minCreateRevision: bound },

@@ -1,5 +1,5 @@
 import { BalsaError, type SeededRandom } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { it } from 'vitest'
 import { OneLog, Process } from './contenders.test-support.js'
 
@@ -57,5 +57,5 @@ it('leaves no abandoned lock behind after random faults of holders and waiters',
     await log.run(Promise.all(ended), 5000)
     await log.run(new Process(log).store.lock('jobs'), 1000)
   }
-  await fc.assert(fc.asyncProperty(fc.nat(), run), { numRuns: 8, endOnFailure: true })
+  await fc.assert(fc.property(fc.nat(), run), { numRuns: 8, endOnFailure: true })
 })

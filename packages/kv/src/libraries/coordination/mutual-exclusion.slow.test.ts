@@ -1,5 +1,5 @@
 import { BalsaError, type SeededRandom } from '@balsa/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { OneLog, Process } from './contenders.test-support.js'
 import { Coordinator } from './coordinator.js'
@@ -80,7 +80,9 @@ async function run(seed: number): Promise<{ readonly acquired: number; readonly 
 describe('locks under pauses, partitions, outages and clock drift', () => {
   it('keeps at most one lock holder at a time, and applies fenced writes in token order', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat(), async (seed) => void (await run(seed))),
+      fc.property(fc.nat(), async (seed) => {
+        await run(seed)
+      }),
       { numRuns: 2, endOnFailure: true },
     )
   })

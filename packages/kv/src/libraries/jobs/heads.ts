@@ -61,7 +61,7 @@ export class Heads {
     }
     const firstToken: Operation = { type: 'range', key: layout.under(`line/${group}`), limit: 1, keysOnly: true }
     const firstPage: Operation = { type: 'range', key: layout.under(`job/${group}`), limit: FIRST_PAGE, keysOnly: true }
-    for (let after = token.after; ; ) {
+    for (let after = token.after; ;) {
       const order = this.remaining(group, after)
       const next = order?.positions.at(-1)
       // A new token's line often holds only the job that created it, so read that job along with the first page.

@@ -117,7 +117,7 @@ export class KeyedManager extends QueueManager {
   /** Yields the ids that a selector may name. Until `isFound`, it looks for new ones, because a job may have been replaced meanwhile. */
   async *#search(selector: string | JobKey, isFound = (): boolean => false): AsyncGenerator<string, void, void> {
     if (typeof selector !== 'object' || selector === null) return yield selector
-    for (let before = ''; !isFound(); ) {
+    for (let before = ''; !isFound();) {
       const ids = await this.#idsOf(selector)
       if (ids.join() === before) return
       before = ids.join()

@@ -337,7 +337,7 @@ export class QueueManager {
 
   async *#entries(prefix: string, keysOnly: boolean): AsyncGenerator<KeyValue> {
     const layout = this.layout
-    for (let from = prefix; ; ) {
+    for (let from = prefix; ;) {
       const [page] = await this.#read({ type: 'range', key: layout.between(from, endOf(prefix)), limit: 100, keysOnly })
       const last = entriesIn(page).at(-1)
       yield* entriesIn(page)
@@ -370,7 +370,7 @@ export async function summarize(
   const keyOf = (path: string): BytesLike => namespace?.join(path) ?? path
   const summaries: QueueSummary[] = []
   const start = firstName === null ? ROOT : `${ROOT}${firstName}/`
-  for (let from: string | null = start; from !== null && summaries.length < limit; ) {
+  for (let from: string | null = start; from !== null && summaries.length < limit;) {
     const first: Operation = { type: 'range', key: { from: keyOf(from), to: keyOf(endOf(ROOT)) }, limit: 1, keysOnly: true }
     const [entry] = entriesIn((await transact({ success: [first] })).results[0])
     const { name, next } = queueAt(entry && (namespace?.strip(entry.key) ?? entry.key))

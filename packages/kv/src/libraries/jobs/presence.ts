@@ -142,12 +142,16 @@ export class Presence {
   async #unregister(): Promise<void> {
     const { layout, path } = this.#options
     const released = this.#leaveLeases()
-    if (released !== null) return void (await released)
+    if (released !== null) {
+      await released
+      return
+    }
     const build = (): Operation => when([], [layout.delete(path), layout.delete(`session/${path}`)])
     const { writes, closed } = this.#environment
     for (let failures = 0; !closed.signal.aborted; failures++) {
       try {
-        return void (await writes.send({ lane: layout.id, line: layout.id + path, build }))
+        await writes.send({ lane: layout.id, line: layout.id + path, build })
+        return
       } catch (error) {
         if (!isTransient(error)) return
         await this.#environment.backOff(failures, closed.signal)

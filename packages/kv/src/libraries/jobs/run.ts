@@ -148,7 +148,10 @@ export class JobRun {
     const job = known ?? (await this.#find())
     if (job === null) return
     this.#job = job
-    if (this.#cancelled?.includes(job.id) === true) return void (await this.#finish(job))
+    if (this.#cancelled?.includes(job.id) === true) {
+      await this.#finish(job)
+      return
+    }
     const stored = this.held.token
     // The token's failure counts belong to a cancelled job. Requeue the token without them, or a crash now would count for that job.
     if (stored.job !== undefined && stored.job !== job.id) return this.#park(job, { after: stored.after })
@@ -160,7 +163,10 @@ export class JobRun {
     if (coalesceOf(job.record) !== undefined) {
       const start = when(this.#isHeld(job), stopCoalescing(layout, job.id, job.record))
       const { result } = await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })
-      if (!succeeded(result)) return void (await this.#finish(job))
+      if (!succeeded(result)) {
+        await this.#finish(job)
+        return
+      }
       // The store has recorded the job's start, so it counts as begun even if its handler is not called now.
       if (!this.#mayStart) return this.#park(job, token)
     }

@@ -24,7 +24,7 @@ export function referenceHeaders(machine: StateMachine, version: MachineVersion)
 export async function resumeOnDisk(machine: StateMachine, storage: Storage, index: LogIndex, version: MachineVersion): Promise<void> {
   const { snapshot } = storage.recovered
   if (snapshot !== null) await readHeaders(machine, version, storage.snapshots.readState(snapshot), index <= snapshot.index)
-  for (let from = (snapshot?.index ?? 0) + 1; from <= index; ) {
+  for (let from = (snapshot?.index ?? 0) + 1; from <= index;) {
     const entries = await storage.readEntries(asIndex(from), index, READ_BYTES)
     invariant(entries.length > 0, 'the entries that the state has applied after the snapshot are in the log', { from })
     from += entries.length

@@ -18,8 +18,7 @@ import { hasTag, sessionTag } from '../sessions/session-format.js'
 export const REFERENCE = sessionTag('BALSADR1')
 
 export type AnyStateMachine<Result = unknown, Query = unknown, Answer = unknown> =
-  | StateMachine<Result, Query, Answer>
-  | DiskStateMachine<Result, Query, Answer>
+  StateMachine<Result, Query, Answer> | DiskStateMachine<Result, Query, Answer>
 
 /** Whether the machine keeps its state on disk, and leaves it to the replica to track the log's durable end. */
 export function isDiskStateMachine<Result, Query, Answer>(

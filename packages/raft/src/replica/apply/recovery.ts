@@ -127,7 +127,7 @@ export class Recovery {
   async replay(options: Pick<CallOptions, 'signal'>): Promise<void> {
     const { applyLoop } = this.#parts.driver
     const isDone = (): boolean => applyLoop.appliedIndex >= (this.#plan.committed?.index ?? 0)
-    for (let index = -1; !isDone() && applyLoop.appliedIndex > index; ) {
+    for (let index = -1; !isDone() && applyLoop.appliedIndex > index;) {
       index = applyLoop.appliedIndex
       await this.#parts.until(isDone, { ...options, timeoutMs: REPLAY_PROGRESS_MS }).catch(() => undefined)
     }

@@ -66,7 +66,7 @@ export class AttemptOrder {
     const clock = this.#clock
     const untilMs = Math.min(options.untilMs ?? Infinity, clock.now() + (options.timeoutMs ?? Infinity))
     this.#setHeld(turn, true)
-    for (let isWoken = false; !isWoken && clock.now() < untilMs && options.signal?.aborted !== true; ) {
+    for (let isWoken = false; !isWoken && clock.now() < untilMs && options.signal?.aborted !== true;) {
       isWoken = await new Promise<boolean>((resolve) => {
         const timer = clock.setTimer(Math.min(POLL_MS, untilMs - clock.now()), () => resolve(turn.previous?.isHeld !== true))
         turn.wake = () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ManualClock } from '../../testing/memory/manual-clock.js'
 import { Line } from './line.js'
@@ -24,11 +24,11 @@ function setup() {
   return { clock, line, outcomes, add, serve }
 }
 
-it('begins, times out and aborts the same calls as an array does', () => {
+it('begins, times out and aborts the same calls as an array does', async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom('add', 'add', 'take', 'abort', 'wait'), fc.integer({ min: 1, max: 20 })), {
     size: 'medium',
   })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (script) => {
       const { clock, line, outcomes, add } = setup()
       const model: { outcome: string; untilMs: number; controller: AbortController }[] = []
@@ -50,8 +50,8 @@ it('begins, times out and aborts the same calls as an array does', () => {
   )
 })
 
-it('refuses no call of a burst that fits into its deadline, however long single turns take', () => {
-  fc.assert(
+it('refuses no call of a burst that fits into its deadline, however long single turns take', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom<number>(1, 1, 50, 3000), { size: 'medium' }), (turnsMs) => {
       const { outcomes, add, serve } = setup()
       for (const _ of turnsMs) add(turnsMs.reduce((sum, ms) => sum + ms))

@@ -23,7 +23,9 @@ async function observed(options: Parameters<typeof TestReplicas.open>[1] = {}): 
   const elected: number[] = []
   for (const { id, replica } of cluster.members) {
     replica.on('automaticTransfer', (event) => void moves.push(event))
-    replica.on('role', ({ role }) => void (role === 'leader' && elected.push(id)))
+    replica.on('role', ({ role }) => {
+      if (role === 'leader') elected.push(id)
+    })
   }
   const work = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 100) {

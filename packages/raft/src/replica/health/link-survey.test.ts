@@ -9,7 +9,11 @@ async function afterBreaking(size: number, links: string) {
   await cluster.clock.advanceAsync(1000)
   const members = [first, ...cluster.members.filter((member) => member !== first)]
   const elected: number[] = []
-  members.forEach(({ replica }, at) => replica.on('role', ({ role }) => void (role === 'leader' && elected.push(at))))
+  members.forEach(({ replica }, at) =>
+    replica.on('role', ({ role }) => {
+      if (role === 'leader') elected.push(at)
+    }),
+  )
   const idOf = (digit = '') => asMemberId(members[Number(digit)]?.id ?? 0)
   for (const [from, , to] of links.split(' ')) cluster.network.cut(idOf(from), idOf(to))
   await cluster.clock.advanceAsync(12_000)
@@ -34,7 +38,10 @@ async function restartingEvery(periodMs: number, rounds: number) {
   const [remote, ...others] = cluster.members.filter((member) => member !== unstable)
   cluster.network.addFilter(({ from, to }) => ![from, to].includes(remote?.id ?? from) || [from, to].includes(unstable.id))
   let elections = 0
-  for (const { replica } of others) replica.on('role', ({ role }) => void (role === 'leader' && elections++))
+  for (const { replica } of others)
+    replica.on('role', ({ role }) => {
+      if (role === 'leader') elections++
+    })
   for (let round = 0; round < rounds; round++) {
     await cluster.crash(unstable)
     await cluster.clock.advanceAsync(1000)
@@ -66,7 +73,9 @@ it('stops handing over from unfit members to one in a crash loop', async () => {
   let elections = 0
   for (const { replica } of cluster.members.filter((member) => member !== unstable)) {
     replica.reportUnfit('a test')
-    replica.on('role', ({ role }) => void (role === 'leader' && elections++))
+    replica.on('role', ({ role }) => {
+      if (role === 'leader') elections++
+    })
   }
   for (let round = 0; round < 20; round++) {
     await cluster.crash(unstable)

@@ -24,8 +24,7 @@ export interface ResultCodec<Result> {
 
 /** The log position and result of an applied command. `result` is missing if a restart or a snapshot has not kept it. */
 export type Applied<Result> =
-  | { readonly index: LogIndex; readonly term: Term }
-  | { readonly index: LogIndex; readonly term: Term; readonly result: Result }
+  { readonly index: LogIndex; readonly term: Term } | { readonly index: LogIndex; readonly term: Term; readonly result: Result }
 
 /** The outcome of a session's command. `forgotten` means that it was skipped, and the table cannot tell if an earlier copy was applied. */
 export type SessionOutcome<Result> = Applied<Result> | 'forgotten'

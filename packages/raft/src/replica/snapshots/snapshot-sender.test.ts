@@ -17,7 +17,9 @@ function setUp(bytesPerSecond = Infinity) {
   const failures: unknown[] = []
   const bytes = {
     read: async (offset: number, length: number) => bytesOf('0123456789').slice(offset, offset + length),
-    close: () => void world.closed++,
+    close: () => {
+      world.closed++
+    },
   }
   const world = { closed: 0, snapshot: Promise.resolve<OpenSnapshot>({ meta: metaOf(4), bytes }) }
   const hooks = { input: (input: Input) => void inputs.push(input), failed: (error: unknown) => void failures.push(error), track() {} }

@@ -38,7 +38,9 @@ function setUp(policy: { maxLogBytes: number; trailingEntries: number }, freeByt
   failures = []
   warnings = []
   const hooks = {
-    input: (input: Input): void => void (input.type === 'snapshotTaken' && inputs.push(input)),
+    input: (input: Input): void => {
+      if (input.type === 'snapshotTaken') inputs.push(input)
+    },
     taken: (): void => undefined,
     failed: (error: unknown): void => void failures.push(error),
     snapshotFailed: (error: BalsaError): void => void warnings.push(error),

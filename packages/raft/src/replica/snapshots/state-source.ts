@@ -101,7 +101,7 @@ export class StateSource {
     const head = { snapshotId: drawNonce(random), senderTerm: core.term, description }
     let pending = new ByteWriter()
     for await (const bytes of machine.snapshot()) {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const part = bytes.subarray(at, at + STATE_CHUNK_BYTES - pending.length)
         pending.raw(part)
         at += part.length

@@ -298,7 +298,8 @@ async function flushesAndRefers<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const reference = await chunksOf(durable.reference(index))
   await machine.restore(streamOf(reference))
   bench.assertSameState(machine, expected, 'after a restore of its own reference')
-  const [outcome] = await Promise.allSettled([(await bench.at(bench.half)).restore(streamOf(reference), index)])
+  const older = await bench.at(bench.half)
+  const [outcome] = await Promise.allSettled([older.restore(streamOf(reference), index)])
   demand(outcome.status === 'rejected', 'restore accepted a reference to a newer state than its own')
 }
 

@@ -1,7 +1,6 @@
 /** A change to a file: data or a new length. `misdirectedTo` is the position where a faulty disk puts the data instead. */
 export type FileWrite =
-  | { readonly position: number; readonly data: Uint8Array; readonly misdirectedTo: number | null }
-  | { readonly size: number }
+  { readonly position: number; readonly data: Uint8Array; readonly misdirectedTo: number | null } | { readonly size: number }
 
 const SMALLEST_CAPACITY = 256
 

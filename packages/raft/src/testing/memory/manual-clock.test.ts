@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ManualClock } from './manual-clock.js'
 
 describe('ManualClock', () => {
-  it('runs timers in order of due time, then of insertion', () => {
-    fc.assert(
+  it('runs timers in order of due time, then of insertion', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 20 }), { maxLength: 200 }), fc.array(fc.nat(), { maxLength: 30 }), (delays, cancelled) => {
         const clock = new ManualClock(1000)
         const ran: { at: number; order: number }[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Connection } from '../../ports/connection.js'
 import { ManualClock } from './manual-clock.js'
@@ -51,8 +51,8 @@ describe('MemoryStreams', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('splits a stream at arbitrary points without losing bytes', () => {
-    fc.assert(
+  it('splits a stream at arbitrary points without losing bytes', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 1, max: 10 }), fc.array(fc.uint8Array({ maxLength: 50 })), (seed, maxPieceBytes, writes) => {
         const { clock, streams } = setup({ maxPieceBytes }, seed)
         const received: number[] = []

@@ -72,7 +72,7 @@ export class MemoryStreams {
 
   #split(bytes: Uint8Array): Uint8Array[] {
     const chunks: Uint8Array[] = []
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const limit = Math.min(this.conditions.maxPieceBytes, bytes.length - at)
       const whole = this.conditions.maxPieceBytes >= bytes.length
       const length = whole ? limit : 1 + Math.floor(this.#random.next() * limit)

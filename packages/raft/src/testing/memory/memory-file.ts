@@ -71,7 +71,7 @@ export class MemoryFile {
   #applyTorn(position: number, data: Uint8Array, random: Random): void {
     // The new length may survive without the data.
     if (random.next() < 0.5 && position + data.length > this.durable.size) this.durable.resize(position + data.length)
-    for (let from = 0; from < data.length; ) {
+    for (let from = 0; from < data.length;) {
       const to = Math.min(data.length, from + SECTOR_BYTES - ((position + from) % SECTOR_BYTES))
       if (random.next() < 0.5) {
         const sector = data.slice(from, to)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { SeededRandom } from './seeded-random.js'
 
@@ -34,8 +34,8 @@ describe('SeededRandom', () => {
     for (const count of buckets) expect(Math.abs(count - 1000)).toBeLessThan(150)
   })
 
-  it('int, bool, pick and shuffle return only valid values', () => {
-    fc.assert(
+  it('int, bool, pick and shuffle return only valid values', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), fc.integer({ min: 1, max: 2 ** 32 }), fc.array(fc.nat(), { minLength: 1 }), (seed, limit, items) => {
         const random = new SeededRandom(seed)
         const value = random.int(limit)

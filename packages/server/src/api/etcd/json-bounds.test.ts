@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { etcdserverpb } from '@balsa/proto'
 import { fromJsonText } from './proto-json.js'
@@ -18,8 +18,8 @@ describe('a JSON text', () => {
     expect(() => checkJsonBounds(list(4000))).not.toThrow()
   })
 
-  it('does not count brackets and quotes inside JSON strings toward the limits', () => {
-    fc.assert(
+  it('does not count brackets and quotes inside JSON strings toward the limits', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ unit: fc.constantFrom('"', '\\', '[', '{', ',', 'a') })), (strings) => {
         const text = strings.map((string) => JSON.stringify(`${string}${'['.repeat(201)}`)).join()
         expect(() => checkJsonBounds(`[${text}]`)).not.toThrow()

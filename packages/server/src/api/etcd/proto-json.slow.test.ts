@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { allTypes, anyMessage, foreignRoot } from '../../../../proto/src/foreign.test-support.js'
 import { balsav1, etcdserverpb, mvccpb, v3electionpb } from '@balsa/proto'
@@ -164,8 +164,8 @@ const root = foreignRoot()
 describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ name, type }) => {
   const foreign = root.lookupType(name)
 
-  it('converts random messages to the same JSON as protobufjs, and back', () => {
-    fc.assert(
+  it('converts random messages to the same JSON as protobufjs, and back', async () => {
+    await fc.assert(
       fc.property(anyMessage(type), (message) => {
         const json = toJson(type, message)
         expect(foreign.toObject(foreign.decode(type.encode(message)), { longs: String, enums: String, bytes: String })).toEqual(json)

@@ -98,7 +98,10 @@ async function leave(member: EtcdMember, name: Uint8Array, place: QueuePosition)
   const { key, createRevision, modRevision } = place
   // Delete the key only if no later call has rewritten it: that call may have acquired the lock while the current call was stalled.
   const isMine = isStill(key, 'modRevision', modRevision)
-  if (modRevision === createRevision) return void (await giveUp(member, place, [isMine]))
+  if (modRevision === createRevision) {
+    await giveUp(member, place, [isMine])
+    return
+  }
   const { before } = await lastBefore(member, name, place)
   if (before !== null) await giveUp(member, place, [isMine, isStill(keyFromString(before.key), 'createRevision', before.createRevision)])
 }

@@ -36,7 +36,7 @@ export async function readInChunks(
   }
   const limit = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit
   let rest: KeyRange = request
-  for (let sent = 0; ; ) {
+  for (let sent = 0; ;) {
     const left = limit - sent
     // A chunk that can reach the limit also counts the rest of the range. The state machine derives the next page's count from that.
     const counted = left <= CHUNK_PAIRS && !isFiltered(request)

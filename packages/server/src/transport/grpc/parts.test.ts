@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MessageQueue } from './message-queue.js'
 import { MessageReader } from './message-reader.js'
@@ -20,8 +20,8 @@ describe('grpc-message', () => {
     const message = `a${' '.repeat(1_000_000)}b`
     expect(encodeGrpcMessage(message) === message).toBe(true)
   })
-  it('round-trips any status message through percent-encoding', () => {
-    fc.assert(
+  it('round-trips any status message through percent-encoding', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (message) => {
         const encoded = encodeGrpcMessage(message)
         expect(decodeURIComponent(encoded)).toBe(Buffer.from(message).toString())
@@ -48,18 +48,18 @@ describe('grpc-timeout', () => {
 })
 
 describe('message reader', () => {
-  it('splits the input into the same messages however the bytes are chunked', () => {
-    fc.assert(
+  it('splits the input into the same messages however the bytes are chunked', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 3000 }), { maxLength: 8 }),
-        fc.infiniteStream(fc.integer({ min: 1, max: 2500 })),
+        fc.iterator(fc.integer({ min: 1, max: 2500 })),
         (messages, cuts) => {
           const bytes = Buffer.concat(
             messages.flatMap((message) => [Buffer.from([0, 0, 0, message.length >> 8, message.length & 255]), message]),
           )
           const found: Uint8Array[] = []
           const reader = new MessageReader(3000, (message) => found.push(message))
-          for (let at = 0; at < bytes.length; ) {
+          for (let at = 0; at < bytes.length;) {
             const end = Math.min(bytes.length, at + (cuts.next().value ?? 1))
             reader.push(bytes, at, end)
             at = end

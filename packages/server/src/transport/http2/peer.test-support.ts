@@ -108,7 +108,7 @@ export class Peer {
     const bytes = Buffer.from(this.connection.output.view())
     this.connection.output.detach()
     const frames: Frame[] = []
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const length = bytes.readUIntBE(at, 3)
       const payload = bytes.subarray(at + 9, at + 9 + length)
       frames.push({ type: bytes.readUInt8(at + 3), flags: bytes.readUInt8(at + 4), id: readUint32(bytes, at + 5), payload })

@@ -209,7 +209,7 @@ export class Sender {
     if (out.length + FRAME_HEADER_BYTES + length > out.bytes.length)
       out.reserve(length + Math.min(stream.queuedBytes, stream.sendWindow, this.window, this.#maxOutputBytes))
     writeFrameHeader(out, length, FrameType.DATA, 0, stream.id)
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const chunk = queue.first as Uint8Array
       const count = Math.min(left, chunk.length - stream.offset)
       out.append(chunk, stream.offset, stream.offset + count)

@@ -1,6 +1,6 @@
 /** Tests HPACK with the vectors of RFC 7541 appendix C, each rule by section, round-trip properties and random input. */
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteOutput } from '../byte-output.js'
 import { APPENDIX_C } from './appendix-c.test-support.js'
@@ -204,10 +204,10 @@ describe('properties', () => {
   const fields = fc.array(fc.tuple(name, fc.oneof(fc.constantFrom('', '/', 'x'), text)), { maxLength: 12 }).map((pairs) => pairs.flat())
   const block = fc.record({ fields, table: fc.option(fc.integer({ min: 0, max: 5000 }), { nil: undefined, freq: 5 }) })
 
-  it('round-trips any fields across table size changes', () => {
+  it('round-trips any fields across table size changes', async () => {
     const indexings: readonly Indexing[] = ['incremental', 'none', 'never']
     const choose = (field: string): Indexing => indexings[createHash('md5').update(field, 'latin1').digest().readUInt8() % 3] ?? 'none'
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(block, { maxLength: 40 }), fc.boolean(), (blocks, huffman) => {
         const encoder = new HpackEncoder({ huffman, indexing: (field) => choose(field) })
         const { hpack } = decoder()
@@ -220,8 +220,8 @@ describe('properties', () => {
     )
   })
 
-  it('decodes random bytes or throws HpackError', () => {
-    fc.assert(
+  it('decodes random bytes or throws HpackError', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 80 }), { maxLength: 20 }), (blocks) => {
         const { hpack } = decoder({ maxListBytes: 500 })
         try {

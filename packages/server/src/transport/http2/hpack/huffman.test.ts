@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteOutput } from '../byte-output.js'
 import { HpackError } from './hpack-error.js'
@@ -36,8 +36,8 @@ describe('Huffman code of RFC 7541', () => {
     }
   })
 
-  it('round-trips any bytes, and predicts their encoded length', () => {
-    fc.assert(
+  it('round-trips any bytes, and predicts their encoded length', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const text = Buffer.from(bytes).toString('latin1')
         const packed = encoded(text)
@@ -47,8 +47,8 @@ describe('Huffman code of RFC 7541', () => {
     )
   })
 
-  it('decodes random bytes reversibly or throws HpackError', () => {
-    fc.assert(
+  it('decodes random bytes reversibly or throws HpackError', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
           expect(encoded(decoded(bytes)).equals(bytes)).toBe(true)
