@@ -4,7 +4,7 @@
  *
  * Measures the CPU time of a short program that imports Balsa, opens a store, puts, gets and closes. Each run is a new process, and the
  * sides take turns. `unshared` and `shared` create a new directory, and `joining` opens a shared store that another process runs.
- * It needs bash, and Node.js 22.13 for the compile cache and SQLite.
+ * It needs bash.
  *
  *   --beside DIR   compare with another built checkout, which runs without NODE_COMPILE_CACHE
  *   --rounds N     runs of each side (9)

@@ -2,8 +2,8 @@
 /**
  * npm run bench -- single [options]
  *
- * Compares a single node with what one process would use instead. Needs node:sqlite (Node.js 22.13), and valkey-server on PATH or in
- * VALKEY_BIN. It installs ioredis from npm.
+ * Compares a single node with what one process would use instead. Needs valkey-server on PATH or in VALKEY_BIN.
+ * It installs ioredis from npm.
  *
  *   --only LIST      loads as WORK:CALLERS, or all: each WORK with 1 and 64 callers. WORK is get, getMany or range (of ten keys),
  *                    getWithTtl, put, ttl (a put with one), touch, append, increment, hit (an increment in a window), create (a

@@ -1,10 +1,10 @@
 # Build from the repository root: docker build -f deploy/Dockerfile -t balsa:0.11.0 .
-FROM node:22-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .
 RUN npm ci --ignore-scripts && npm pack
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /src/balsa-*.tgz /tmp/
 RUN npm install --global --ignore-scripts /tmp/balsa-*.tgz \
  && npm cache clean --force \

@@ -38,7 +38,7 @@ const folder = mkdtempSync(join(root, 'packages/node/dist/api-'))
 try {
   const entryPoints = writeModules(folder)
   const tsconfig = join(folder, 'tsconfig.json')
-  const compilerOptions = { strict: true, module: 'nodenext', target: 'es2023', lib: ['es2023', 'esnext.disposable'], types: ['node'] }
+  const compilerOptions = { strict: true, module: 'nodenext', target: 'es2025', lib: ['es2025', 'esnext.disposable'], types: ['node'] }
   writeFileSync(tsconfig, JSON.stringify({ compilerOptions, files: entryPoints }))
   const readme = join(folder, 'README.md')
   writeFileSync(readme, FRONT_PAGE)

@@ -19,7 +19,7 @@ const families = /** @type {const} */ ({
 
 /** @param {string} source Text of errors.ts. @returns {Code[]} */
 export function readCodes(source) {
-  const tree = ts.createSourceFile(sourcePath, source, ts.ScriptTarget.ES2023, true)
+  const tree = ts.createSourceFile(sourcePath, source, ts.ScriptTarget.ES2025, true)
   /** @type {Code[]} */
   const codes = []
   /** @param {ts.Node} node */

@@ -131,7 +131,7 @@ export const longSuites = [
 export const soakSuites = [
   BUILD,
   ...longSuites.map(({ name, run }) => resumable(`soak-${name}`, () => run)),
-  ...['24', 'newest'].map((release) => resumable(`node-${release}`, () => processTestsOn(release))),
+  resumable('node-newest', () => processTestsOn('newest')),
   resumable('fresh-seeds', freshSeeds),
   resumable('fresh-transfers', ({ seed }) =>
     program(script('sim', '--no-build', '--profile', 'transfers', '--from', seed, '--seeds', '3000'), SOAK),

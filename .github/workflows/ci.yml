@@ -14,19 +14,18 @@ concurrency:
 
 jobs:
   quick:
-    name: Demo and quick tests (${{ matrix.os }}, Node.js ${{ matrix.node }})
+    name: Demo and quick tests (${{ matrix.os }})
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
-        node: [20, 22, 24]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           check-latest: true
           cache: npm
       - run: npm ci
@@ -39,7 +38,7 @@ jobs:
     timeout-minutes: 90
     # The tests mount file systems and create network namespaces, and the gate installs Debian's packages.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
@@ -50,7 +49,6 @@ jobs:
         with:
           path: ~/.cache/balsa-releases
           key: releases-${{ hashFiles('tests/release/released-build.mjs') }}
-      # The gate installs Node.js 24 from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

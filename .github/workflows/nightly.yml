@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 180
     # The tests mount file systems and create network namespaces, and the script installs Debian's packages.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
@@ -44,7 +44,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       # Each run continues after the seeds of the one before it, and above those of the gate and the soak. A failure prints its replay command.
@@ -58,7 +58,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run explore -- --all

@@ -111,7 +111,7 @@ function valkeySale(valkey) {
   const idle = []
   let turn = Promise.resolve()
   const sell = async (/** @type {any} */ connection, /** @type {string} */ key) => {
-    for (let done = null; done === null; ) {
+    for (let done = null; done === null;) {
       const [, [stock]] = await Promise.all([connection.watch(STOCK, key), connection.mget(STOCK, key)])
       done = await connection
         .multi()

@@ -1,5 +1,5 @@
 # Build in the tutorial's directory, which has Balsa's tarball and a package-lock.json.
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 WORKDIR /app
 COPY package.json package-lock.json balsa-*.tgz ./
 RUN npm ci --omit=dev && install -d -o 1000 data

@@ -2,11 +2,6 @@
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 
-if (process.versions.node.localeCompare('24.16.0', 'en', { numeric: true }) < 0) {
-  console.error(`This example needs Node.js 24.16 or later for node:sqlite. This is ${process.versions.node}.`)
-  process.exit(1)
-}
-
 const ports = (process.env.HTTP_PORTS ?? '8001,8002,8003').split(',')
 for (const [at, id] of ['a', 'b', 'c'].entries()) {
   const host = spawn(process.execPath, [join(import.meta.dirname, 'server.mjs'), id, ports[at]], { stdio: 'inherit' })

@@ -33,8 +33,8 @@ export function createProgram() {
     {
       strict: true,
       module: ts.ModuleKind.NodeNext,
-      target: ts.ScriptTarget.ES2023,
-      lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
+      target: ts.ScriptTarget.ES2025,
+      lib: ['lib.es2025.d.ts', 'lib.esnext.disposable.d.ts'],
       types: ['node'],
       typeRoots: [join(root, 'node_modules/@types')],
       paths: Object.fromEntries(paths),

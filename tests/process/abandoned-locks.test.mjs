@@ -61,11 +61,15 @@ for (const shared of [false, true]) {
 test('a renewal is recorded, and a live process keeps its lock whatever the record says', async (context) => {
   const machine = new Machine(context)
   const [host, holder] = [await machine.start(), await machine.start()]
-  await holder.run(async (store) => void (await store.lock('report', { ttlMs: 3_600_000 })))
+  await holder.run(async (store) => {
+    await store.lock('report', { ttlMs: 3_600_000 })
+  })
   backdate(machine, 2 * HOUR_MS)
   await host.kill()
   assert.equal(await count(await machine.open(), 'report'), 1)
-  await holder.run(async (store) => void (await store.lock('brief', { ttlMs: 6000 })))
+  await holder.run(async (store) => {
+    await store.lock('brief', { ttlMs: 6000 })
+  })
   const takenMs = Date.now()
   await until(() => ledgersOf(machine).some((path) => statSync(path).mtimeMs > takenMs), { what: 'a renewal' })
 })

@@ -6,14 +6,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { succeed } from '../compat/checks.mjs'
-import { preferCondaForge } from '../compat/programs.mjs'
 import { BALSACTL, BALSAD } from '../support/local-cluster.mjs'
 
 test('balsactl and balsad write nothing to the temporary folder', async (context) => {
-  await preferCondaForge('node', 'nodejs=24', 'node-24')
   const folder = mkdtempSync(join(tmpdir(), 'balsa-compile-cache-test-'))
   context.after(() => rmSync(folder, { recursive: true }))
   const env = ['env', '-u', 'NODE_COMPILE_CACHE', '-u', 'NODE_DISABLE_COMPILE_CACHE', `TMPDIR=${folder}`]
-  for (const program of [BALSACTL, BALSAD]) await succeed([...env, 'node', program, '--version'])
+  for (const program of [BALSACTL, BALSAD]) await succeed([...env, process.execPath, program, '--version'])
   assert.deepEqual(readdirSync(folder), [])
 })

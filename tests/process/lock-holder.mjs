@@ -67,8 +67,19 @@ export async function contend(context, directory, environment = {}) {
   const env = { ...process.env, LD_PRELOAD: shim, LOCK_SHIM: environment.imitate ?? '', UV_USE_IO_URING: '0' }
   const child = spawn(command, args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
   const closed = once(child, 'close')
-  const kill = async () => void (child.kill('SIGKILL'), await closed)
+  const kill = async () => {
+    child.kill('SIGKILL')
+    await closed
+  }
   context.after(kill)
   const [outcome] = await Promise.race([once(createInterface(child.stdout), 'line'), closed])
-  return { outcome: String(outcome), child, kill, exit: async () => void (child.stdin.write('\n'), await closed) }
+  return {
+    outcome: String(outcome),
+    child,
+    kill,
+    exit: async () => {
+      child.stdin.write('\n')
+      await closed
+    },
+  }
 }

@@ -68,7 +68,9 @@ export class Machine {
   spawn(args, cwd = root) {
     const child = spawn(process.execPath, args, { cwd, stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
     const exited = once(child, 'exit')
-    const kill = async () => void (child.kill('SIGKILL') && (await exited))
+    const kill = async () => {
+      if (child.kill('SIGKILL')) await exited
+    }
     this.#cleanUps.push(kill)
     return { child, exited, kill }
   }

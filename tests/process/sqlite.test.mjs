@@ -1,5 +1,5 @@
 /**
- * Operates the ledger of examples/sqlite from the tarball on Node.js 24, while clients make transfers.
+ * Operates the ledger of examples/sqlite from the tarball, while clients make transfers.
  * `BALSA_SQLITE_MB=200 node --test tests/process/sqlite.test.mjs` runs it with a large database.
  */
 import assert from 'node:assert/strict'
@@ -9,7 +9,6 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { root } from '../../scripts/processes.mjs'
 import { execute, succeed } from '../compat/checks.mjs'
-import { preferCondaForge } from '../compat/programs.mjs'
 import { codeOf } from '../docs/blocks.mjs'
 import { freePorts } from '../support/ports.mjs'
 import { packTarball } from '../support/tarball.mjs'
@@ -22,12 +21,11 @@ const MEMO_BYTES = 250_000
 /** How far a host's peak memory may rise after the first quarter of the data. A large run fails if a host holds a copy. */
 const MAX_GROWTH_MB = 120
 const [LARGE, RESTORED, DAMAGED] = TENANTS
-/** Node.js 24, reporting its tests as text and not to this process's runner. */
+/** Node.js, reporting its tests as text and not to this process's runner. */
 const NODE = ['env', '-u', 'NODE_TEST_CONTEXT', 'node']
 const cwd = mkdtempSync(join(tmpdir(), 'balsa-sqlite-'))
 
 before(async () => {
-  await preferCondaForge('node', 'nodejs=24', 'node-24')
   const installed = join(cwd, 'node_modules/balsa')
   mkdirSync(installed, { recursive: true })
   await succeed(['tar', '-xzf', await packTarball(cwd), '--strip-components=1', '-C', installed])
@@ -53,13 +51,6 @@ const runSql = (file, sql) =>
 
 test("the ledger's state machine conforms, and refuses bad commands", async () => {
   assert.match(await succeed([...NODE, join(root, 'tests/process/sqlite/machine-checks.mjs')]), /fail 0/)
-})
-
-test('the ledger names the Node.js that it needs', async () => {
-  const pretend = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'24.2.0'})"
-  const { code, err } = await execute(process.execPath, ['--import', pretend, 'cluster.mjs'], { cwd })
-  assert.equal(code, 1)
-  assert.match(err, /needs Node.js 24.16 or later/)
 })
 
 test("the commands of the ledger's page work, and so does an imported database", async (t) => {

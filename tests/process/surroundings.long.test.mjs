@@ -69,7 +69,11 @@ async function siteOf(context, name) {
   }
   /** @param {ReturnType<typeof start>} app */
   const fillSegment = async (app) => {
-    if (name !== 'balsad') return void (app.child.stdin.write('\n'), await app.prints(/written/))
+    if (name !== 'balsad') {
+      app.child.stdin.write('\n')
+      await app.prints(/written/)
+      return
+    }
     const store = await connect({ endpoints: [client], deadlineMs: 60_000 })
     context.after(() => store.close())
     for (let at = 0; at < WRITES; at++) await store.put('key', String(at).padEnd(VALUE_BYTES))

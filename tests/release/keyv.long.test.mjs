@@ -1,4 +1,4 @@
-/** Tests the adapter with Keyv 5 and 6, also on the key layout of 0.2.0. The test installs Keyv 6, whose `engines` excludes Node 20. */
+/** Tests the adapter with Keyv 5 and 6, also on the key layout of 0.2.0. The test installs Keyv 6, because the checkout has Keyv 5. */
 import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { PREVIOUS, releasedBuild } from './released-build.mjs'
 
 const project = mkdtempSync(join(tmpdir(), 'balsa-keyv-'))
 after(() => rmSync(project, { recursive: true, force: true }))
-await install(project, ['--ignore-scripts', 'keyv@6.2.0'])
+await install(project, ['--ignore-scripts', 'keyv@6.3.0'])
 const { Keyv: Keyv6 } = createRequire(join(project, 'app.js'))('keyv')
 const { KeyvBalsa } = await import('balsa/keyv')
 const { KeyvBalsa: Previous } = await import(join(releasedBuild().index, '../keyv.js'))

@@ -57,7 +57,7 @@ export function parse(source: Source): ts.SourceFile {
   let tree = trees.get(source)
   if (tree === undefined) {
     const kind = /\.m?js$/.test(source.path) ? ts.ScriptKind.JS : ts.ScriptKind.TS
-    tree = ts.createSourceFile(source.path, source.text, ts.ScriptTarget.ES2023, true, kind)
+    tree = ts.createSourceFile(source.path, source.text, ts.ScriptTarget.ES2025, true, kind)
     trees.set(source, tree)
   }
   return tree

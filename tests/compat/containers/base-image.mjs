@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * Makes a stand-in for the Dockerfiles' base image, without a registry: a minimal Debian 12 with this machine's Node.js, and npm 10 as in
+ * Makes a stand-in for the Dockerfiles' base image, without a registry: a minimal Debian 12 with this machine's Node.js, and npm 11 as in
  * the original. Builds have no network, so the image also has a cache of the npm packages that they install.
  */
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,8 +8,8 @@ import { delimiter, join } from 'node:path'
 import { installed, succeed } from '../checks.mjs'
 import { CACHE } from './engine.mjs'
 
-const NAME = 'node:22-bookworm-slim'
-const NPM = 'npm@10.9.2'
+const NAME = 'node:26-bookworm-slim'
+const NPM = 'npm@11.21.3'
 const DEBIAN = join(CACHE, 'debian.tar')
 /** The build context of the image. */
 const CONTEXT = join(CACHE, 'image')

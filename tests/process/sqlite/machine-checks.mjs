@@ -1,4 +1,4 @@
-/** Checks the state machine of examples/sqlite. sqlite.test.mjs runs this file on Node.js 24. */
+/** Checks the state machine of examples/sqlite. sqlite.test.mjs runs this file. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'

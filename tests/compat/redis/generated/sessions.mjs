@@ -68,7 +68,10 @@ const ENDINGS = {
     response.send('page')
   },
   noContent: (response) => void response.status(204).send(),
-  onlyHeaders: (response) => void (response.raw ? response.status(303).send() : response.writeHead(303).end()),
+  onlyHeaders: (response) => {
+if (response.raw) response.status(303).send();
+else response.writeHead(303).end();
+},
   errorAfterNoContent: (response, _, site) => failAfter(ENDINGS.noContent, response, site),
   errorAfterOnlyHeaders: (response, _, site) => failAfter(ENDINGS.onlyHeaders, response, site),
   abandonedStream: (response, _, site) => abandon(response, site, (raw) => raw.writeHead(200).write(': hi\n\n')),

@@ -36,7 +36,9 @@ export async function installPackages() {
 /** Replaces `setTimeout` and `clearTimeout`. Returns the timers that are set. */
 function holdTimers() {
   const timers = new Set()
-  globalThis.clearTimeout = (timer) => void (timers.delete(timer) || REAL_TIMERS.clearTimeout(timer))
+  globalThis.clearTimeout = (timer) => {
+if (!(timers.delete(timer))) REAL_TIMERS.clearTimeout(timer);
+}
   globalThis.setTimeout = (run, ms) => {
     const timer = { run, dueMs: performance.now() + Math.ceil(ms), unref: () => timer }
     timers.add(timer)
