@@ -182,9 +182,16 @@ function isUnsent({ _httpMessage: response, writableBuffer }: HttpSocket): boole
 }
 
 export function heldConnection(socket: HttpSocket): HeldOutput {
+  // A response's `destroy` discards the chunks of this tick, and then uncorks the socket. Those chunks would not have left.
+  let isDiscarded = false
+  const uncork = socket.uncork.bind(socket)
+  socket.uncork = () => {
+    isDiscarded ||= socket._httpMessage?.destroyed === true
+    uncork()
+  }
   const held = new HeldOutput(socket, {
     isOpen: () => !socket.destroyed && socket._parent?.destroyed !== true,
-    hasResponse: () => socket._httpMessage?.headersSent === true,
+    hasResponse: () => !isDiscarded && socket._httpMessage?.headersSent === true,
     replacing: {
       isPossible: () => isUnsent(socket),
       end() {

@@ -185,6 +185,13 @@ describe('a connection that is ended during a hold', () => {
     await closing
   })
 
+  it('still sends a response without a body after its destroy()', async () => {
+    const respond: Act = (request, sent) => [logIn(request, 'bob'), sent.writeHead(303).end()]
+    const { response, closing } = await responseAfter(respond, (_, sent) => sent.destroy())
+    expect({ status: response.status, body: await response.text() }).toEqual({ status: 303, body: '' })
+    await closing
+  })
+
   const LONG = 'x'.repeat(16_000_000)
   const sendLong: Act = (request, response) => [logIn(request, 'bob'), response.send(LONG)]
 
