@@ -72,6 +72,27 @@ describe('calls', () => {
     await hosts.run(a.groups.removeHost('c', hosts.limit, () => Promise.resolve()))
   })
 
+  it.each(['leads', 'follows', 'is down', 'was never there'])('moves a group that is on both hosts off one that %s', async (state) => {
+    const { hosts, a, b, c } = await withGroup('abcd')
+    if (state === 'was never there') c.crash()
+    await hosts.run(a.groups.create('h', hosts.limit))
+    await hosts.write('a', 'h', 2)
+    if (state === 'is down') c.crash()
+    const leader = (await listOn(a)).find(({ name }) => name === 'h')?.leader ?? ''
+    const from = { leads: leader, follows: leader === 'c' ? 'b' : 'c' }[state] ?? 'c'
+    const to = from === 'd' ? 'a' : 'd'
+    await hosts.run(b.groups.move('h', { ...hosts.limit, from, to }))
+    await hosts.write(to, 'h', 3)
+    const { members, voters } = (await hosts.replica(to, 'h')).status().configuration
+    const staying = ['a', 'b', 'c', 'd'].filter((name) => name !== from)
+    expect({
+      listed: (await listOn(b)).find(({ name }) => name === 'h')?.hosts.toSorted(),
+      members: members.map(({ name }) => name).toSorted(),
+      voters: voters.length,
+      values: await hosts.read(to, 'h'),
+    }).toEqual({ listed: staying, members: staying, voters: 3, values: [2, 3] })
+  })
+
   it('keeps the group if its backup cannot be read to the end', async () => {
     const { hosts, a } = await withGroup()
     async function* chunks(): AsyncGenerator<Uint8Array> {

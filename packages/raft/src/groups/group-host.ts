@@ -1,5 +1,5 @@
 /** The calls of a host. Each records its change in the list of groups, and waits while the hosts carry it out (reconciler.ts). */
-import { BalsaError } from '@balsa/util/internal'
+import { BalsaError, invariant } from '@balsa/util/internal'
 import { formatId, type MemberId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
@@ -109,8 +109,8 @@ export class GroupHost<Opened extends OpenedMember> {
     if (succession === undefined)
       throw new BalsaError('MEMBER_UNKNOWN', `${quoted(name)} has no member on ${JSON.stringify(from)}`, { hint: this.#whereIs(group) })
     const last = lastOf(succession)
-    const member = succession.length > 1 && last.host === to && from !== to ? last : this.#reconciler.newMember(to)
-    if (member !== last) await this.#reconciler.record({ type: 'replace', name, from: last.id, member, hostIds: this.#idsOf([to]) }, limit)
+    const isRepeated = succession.length > 1 && last.host === to && from !== to
+    const member = isRepeated ? last : await this.#beginMove(name, last, to, limit)
     const isSettled = (): true | undefined => {
       const now = this.#listed(name).votes.find((members) => members.some(({ id }) => id === member.id))
       if (now === undefined) throw new BalsaError('ABORTED', `a later call has replaced the move of ${quoted(name)}`)
@@ -182,6 +182,14 @@ export class GroupHost<Opened extends OpenedMember> {
     this.#closing ??= this.#reconciler.close()
     this.#wake()
     return this.#closing
+  }
+
+  /** Returns the member that is to replace `from`. */
+  async #beginMove(name: string, from: HostedMember, to: string, limit: Limit): Promise<HostedMember> {
+    const member = this.#reconciler.newMember(to)
+    const { successor } = await this.#reconciler.record({ type: 'replace', name, from: from.id, member, hostIds: this.#idsOf([to]) }, limit)
+    invariant(successor !== undefined, 'a recorded move has a successor')
+    return successor
   }
 
   #requireOpen(): void {

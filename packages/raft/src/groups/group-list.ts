@@ -46,7 +46,10 @@ type Change =
   | { readonly type: 'delete'; readonly name: string }
   /** Records the directory that a host has made for a member. */
   | { readonly type: 'claim'; readonly member: HostedMember }
-  /** Begins a move. `from` is the last member of its succession. */
+  /**
+   * Begins a move. `from` is the last member of its succession. If the group has an even number of votes, and one is on `member`'s host, that
+   * one becomes the successor instead. The group then has one vote fewer, and tolerates as many failures as before.
+   */
   | { readonly type: 'replace'; readonly name: string; readonly from: MemberId; readonly member: HostedMember }
   /** Ends a move: the group has committed a configuration in which this member votes in place of its predecessors. */
   | { readonly type: 'settle'; readonly name: string; readonly id: MemberId }
@@ -67,6 +70,8 @@ export interface ListResult {
   readonly retired?: readonly HostedMember[]
   /** The votes of the group that the command has deleted. */
   readonly votes?: readonly Succession[]
+  /** The member that is to replace the moved one. */
+  readonly successor?: HostedMember
 }
 
 interface Snapshot {
@@ -87,8 +92,8 @@ export const hostsOf = ({ votes }: ListedGroup): string[] => votes.map((successi
 export const unknownGroup = (name: string): BalsaError => new BalsaError('GROUP_UNKNOWN', `there is no group ${JSON.stringify(name)}`)
 
 const FIXED_SIZE_HINT =
-  'A move keeps the number of members, so choose a host that has none. To change that number, stop the writes, back up the group, ' +
-  'and restore it with other hosts.'
+  'Choose a host that has none: only a group with an even number of members can give one up, once its other moves have ended. ' +
+  'For another size, stop the writes, back up the group, and restore it with other hosts.'
 
 const refuse = (code: ErrorCode, message: string, hint?: string): ListResult => ({ refusal: { code, message, ...(hint && { hint }) } })
 const refuseUnknown = (name: string): ListResult => refuse('GROUP_UNKNOWN', unknownGroup(name).message)
@@ -269,10 +274,13 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     if (group === undefined) return refuseUnknown(name)
     const moved = group.votes.find((succession) => lastOf(succession).id === from)
     if (moved === undefined) return refuse('MEMBERSHIP_PENDING', `that member of the group ${JSON.stringify(name)} was moved meanwhile`)
-    if (group.votes.some((succession) => succession !== moved && succession.some(({ host }) => host === member.host)))
+    const there = group.votes.find((succession) => succession !== moved && succession.some(({ host }) => host === member.host))
+    if (there !== undefined && (group.votes.length % 2 === 1 || moved.length > 1 || there.length > 1))
       return refuse('MEMBER_EXISTS', `the group ${JSON.stringify(name)} has a member on ${member.host} already`, FIXED_SIZE_HINT)
-    this.#groups.set(name, { ...group, votes: group.votes.map((succession) => (succession === moved ? [...moved, member] : succession)) })
-    return {}
+    const successor = there?.[0] ?? member
+    const votes = group.votes.filter((succession) => succession !== there)
+    this.#groups.set(name, { ...group, votes: votes.map((succession) => (succession === moved ? [...moved, successor] : succession)) })
+    return { successor }
   }
 
   #settle({ name, id }: Extract<ListCommand, { readonly type: 'settle' }>): ListResult {

@@ -10,6 +10,9 @@ export function nextStep(succession: Succession, configuration: Configuration): 
   const target = lastOf(succession)
   const present = succession.findLast(({ id }) => members.some((member) => member.id === id))
   if (votersOutgoing.length > 0 || present === undefined || removed.includes(target.id)) return 'wait'
+  // Two of them vote only if the successor was a member before the move.
+  const [first, second] = succession.filter(({ id }) => voters.includes(id))
+  if (first !== undefined && second !== undefined) return { type: 'remove', id: first.id }
   // The core removes the predecessor in the change that promotes the target.
   if (present === target) return voters.includes(target.id) ? 'settle' : 'wait'
   return target.incarnation === 0 ? 'wait' : { type: 'replace', id: present.id, member: asMember(target) }

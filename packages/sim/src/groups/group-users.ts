@@ -106,9 +106,13 @@ export class GroupUsers {
     if (action === 'delete') return this.delete(host, name, timeoutMs)
     if (action === 'restore') return this.#restore(host, name, hosts, timeoutMs)
     const from = random.pick(group?.hosts ?? [])
-    const free = this.places.filter((place) => place === from || group?.hosts.includes(place) !== true)
+    const mayShrink = group !== undefined && group.hosts.length % 2 === 0
+    const free = this.places.filter((place) => mayShrink || place === from || group?.hosts.includes(place) !== true)
     if (group?.moves.length !== 0) this.#world.coverage.hit('group moved during a move')
-    if (free.length > 0) await this.move(host, name, from, random.pick(free), timeoutMs)
+    if (free.length === 0) return
+    const to = random.pick(free)
+    await this.move(host, name, from, to, timeoutMs)
+    if (to !== from && group?.hosts.includes(to) === true) this.#world.coverage.hit('group moved onto one of its hosts')
   }
 
   async create(host: SimHost, name: string, hosts: readonly string[], timeoutMs: number): Promise<void> {
