@@ -28,6 +28,8 @@ interface Transport {
   isOpen(): boolean
   /** Whether the response's headers are final. */
   hasResponse(): boolean
+  /** Whether a `destroy` has discarded corked bytes. */
+  hasDiscarded?(): boolean
   /** Absent for HTTP/2, which express-session does not support. Fastify reports a failed save itself. */
   readonly replacing?: {
     /** Whether no byte of the response has been passed on. */
@@ -74,7 +76,8 @@ export class HeldOutput {
   get isBehind(): boolean {
     if (!this.#transport.isOpen()) return false
     const isCatchingUp = this.#output.writableLength > 0 && performance.now() < this.#lingersUntilMs
-    const isWaiting = this.#output.writableCorked === 0 && this.#transport.hasResponse() ? this.isHolding : this.#heldSends.size > 0
+    const isCorked = this.#output.writableCorked > 0 || this.#transport.hasDiscarded?.() === true
+    const isWaiting = !isCorked && this.#transport.hasResponse() ? this.isHolding : this.#heldSends.size > 0
     return isWaiting || this.#draining !== null || isCatchingUp
   }
 
@@ -191,7 +194,8 @@ export function heldConnection(socket: HttpSocket): HeldOutput {
   }
   const held = new HeldOutput(socket, {
     isOpen: () => !socket.destroyed && socket._parent?.destroyed !== true,
-    hasResponse: () => !isDiscarded && socket._httpMessage?.headersSent === true,
+    hasResponse: () => socket._httpMessage?.headersSent === true,
+    hasDiscarded: () => isDiscarded,
     replacing: {
       isPossible: () => isUnsent(socket),
       end() {

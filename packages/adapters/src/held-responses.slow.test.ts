@@ -136,6 +136,21 @@ describe('Express', () => {
     release()
   })
 
+  it('a failed write replaces a response that was destroyed after its first chunk', async () => {
+    const store = await openStore()
+    const { release } = delayWrites(store)
+    const url = await expressSite(store, async (request, response) => {
+      logIn(request, 'bob').save(ignore)
+      response.write('a')
+      await nextIteration()
+      response.write('b')
+      response.destroy()
+      await store.close()
+      release()
+    })
+    expect((await fetch(`${url}/act`)).status).toBe(503)
+  })
+
   it('a failed write releases the response', async () => {
     const store = await openStore()
     const url = await expressSite(store, (request, response) => [request.session.destroy(ignore), response.send('sent')])
