@@ -52,7 +52,7 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   list(options?: HostCallOptions & { readonly stale?: boolean }): Promise<GroupInfo[]>
   /**
    * Replaces the group's member on `from`, which may be down, with a new one on `to`, which may be the same host. The group keeps serving.
-   * If `to` has a member already and the number of members is even, it only removes the one on `from`.
+   * If `to` has a member already and the group has four, six or so on, it only removes the one on `from`.
    * @throws GROUP_UNKNOWN, MEMBER_UNKNOWN, MEMBER_EXISTS, MEMBERSHIP_PENDING, ABORTED, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
    */
   move(name: string, options: HostCallOptions & { readonly from: string; readonly to: string }): Promise<void>

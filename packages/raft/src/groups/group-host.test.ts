@@ -93,6 +93,21 @@ describe('calls', () => {
     }).toEqual({ listed: staying, members: staying, voters: 3, values: [2, 3] })
   })
 
+  it('never shrinks a group to one copy, or by a member that is being moved', async () => {
+    const { hosts, a } = await withGroup('abcde')
+    const codeOf = (name: string, from: string, to: string) =>
+      hosts.run(a.groups.move(name, { from, to, untilMs: hosts.clock.now() + 5000 })).then(ignore, ({ code }: { code: string }) => code)
+    await hosts.run(a.groups.create('two', { ...hosts.limit, hosts: ['a', 'b'] }))
+    await hosts.run(a.groups.create('four', { ...hosts.limit, hosts: [...ABC, 'd'] }))
+    hosts.host('e').crash()
+    expect({
+      ofTwo: await codeOf('two', 'b', 'a'),
+      pending: await codeOf('four', 'd', 'e'),
+      fromMoved: await codeOf('four', 'd', 'a'),
+      ontoMoved: await codeOf('four', 'c', 'd'),
+    }).toEqual({ ofTwo: 'MEMBER_EXISTS', pending: 'OUTCOME_UNKNOWN', fromMoved: 'MEMBER_EXISTS', ontoMoved: 'MEMBER_EXISTS' })
+  })
+
   it('keeps the group if its backup cannot be read to the end', async () => {
     const { hosts, a } = await withGroup()
     async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -297,6 +312,23 @@ describe('faults', () => {
     expect(await c.files()).toEqual([])
     await hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'c' }))
     expect(await hosts.read('c', 'g')).toEqual([1])
+  })
+
+  it.each(['c', 'd'])('goes on listing the error of a member whose vote a move to %s needs', async (to) => {
+    const { hosts, a, b, c } = await withGroup('abcde')
+    const errorOnC = async () => (await listOn(c))[0]?.error?.code
+    c.fileSystem.failNext({ operation: 'write', code: 'EIO', pathContains: 'groups' })
+    await hosts.write('a', 'g', 2)
+    await hosts.until(async () => (await errorOnC()) !== undefined)
+    b.crash()
+    await hosts.clock.advanceAsync(4000)
+    const moving = a.groups.move('g', { from: 'c', to, untilMs: hosts.clock.now() + 15_000 })
+    await expect(hosts.run(moving)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    expect(await errorOnC()).toBe('IO_ERROR')
+    c.crash(false)
+    await hosts.run(c.start())
+    await hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to }))
+    expect(await hosts.read(to, 'g')).toEqual([1, 2])
   })
 
   it('confines a state machine that throws to its group', async () => {

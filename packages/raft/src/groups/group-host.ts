@@ -23,7 +23,7 @@ export interface GroupInfo {
   readonly state: 'opening' | 'running' | 'closed' | 'failed' | 'elsewhere'
   /** The host that leads, if this host's member knows it. */
   readonly leader: string | null
-  /** Why this host's member has failed. */
+  /** Why this host's member has failed, also if a move is replacing it. */
   readonly error: BalsaError | null
 }
 
@@ -96,7 +96,11 @@ export class GroupHost<Opened extends OpenedMember> {
   async list({ stale, ...limit }: Limit & { readonly stale: boolean }): Promise<GroupInfo[]> {
     this.#requireOpen()
     if (!stale) await this.#catchUp(limit)
-    return [...this.#ports.list.groups.values()].map((group) => this.#describe(group)).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const described = [...this.#ports.list.groups.values()].map((group) => {
+      const info = this.#describe(group)
+      return { ...info, error: info.error ?? this.#errorBeforeMove(group) }
+    })
+    return described.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** Resolves when the member on `to` votes in place of the one on `from`. Repeating the call during the move only waits for it. */
@@ -236,6 +240,14 @@ export class GroupHost<Opened extends OpenedMember> {
     const isOver = ({ id }: HostedMember): boolean => this.#reconciler.members.get(id)?.state === 'stopped'
     const current = group?.votes.flatMap((members) => members.filter((member) => member === lastOf(members) || !isOver(member))) ?? []
     return current.filter(({ host }) => host === this.#ports.name)
+  }
+
+  /** Why a member that is being replaced has failed. The move may still need its vote. */
+  #errorBeforeMove({ votes }: ListedGroup): BalsaError | null {
+    const leaving = votes.flatMap((members) => members.slice(0, -1)).map(({ id }) => this.#reconciler.members.get(id))
+    return (
+      leaving.find((local) => local?.isLost === false && local.error?.family === 'fatal' && local.error.code !== 'REMOVED')?.error ?? null
+    )
   }
 
   #localOf(group: ListedGroup): LocalMember<Opened> | undefined {

@@ -47,8 +47,8 @@ type Change =
   /** Records the directory that a host has made for a member. */
   | { readonly type: 'claim'; readonly member: HostedMember }
   /**
-   * Begins a move. `from` is the last member of its succession. If the group has an even number of votes, and one is on `member`'s host, that
-   * one becomes the successor instead. The group then has one vote fewer, and tolerates as many failures as before.
+   * Begins a move. `from` is the last member of its succession. If the group has a vote to spare, and one is on `member`'s host, that
+   * one becomes the successor instead, and the group has one vote fewer.
    */
   | { readonly type: 'replace'; readonly name: string; readonly from: MemberId; readonly member: HostedMember }
   /** Ends a move: the group has committed a configuration in which this member votes in place of its predecessors. */
@@ -89,10 +89,13 @@ export const LIST_RESULTS: ResultCodec<ListResult> = { encode: encodeJson, decod
 export const lastOf = (succession: Succession): HostedMember => succession.at(-1) as HostedMember
 export const hostsOf = ({ votes }: ListedGroup): string[] => votes.map((succession) => lastOf(succession).host)
 
+/** Four members tolerate no more failures than three. A group of two has none to spare, because it would lose its second copy. */
+const hasSpareVote = ({ votes }: ListedGroup): boolean => votes.length > 2 && votes.length % 2 === 0
+
 export const unknownGroup = (name: string): BalsaError => new BalsaError('GROUP_UNKNOWN', `there is no group ${JSON.stringify(name)}`)
 
 const FIXED_SIZE_HINT =
-  'Choose a host that has none: only a group with an even number of members can give one up, once its other moves have ended. ' +
+  'Choose a host that has none: only a group of four, six and so on can give up a member, and only if neither is being moved. ' +
   'For another size, stop the writes, back up the group, and restore it with other hosts.'
 
 const refuse = (code: ErrorCode, message: string, hint?: string): ListResult => ({ refusal: { code, message, ...(hint && { hint }) } })
@@ -275,7 +278,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     const moved = group.votes.find((succession) => lastOf(succession).id === from)
     if (moved === undefined) return refuse('MEMBERSHIP_PENDING', `that member of the group ${JSON.stringify(name)} was moved meanwhile`)
     const there = group.votes.find((succession) => succession !== moved && succession.some(({ host }) => host === member.host))
-    if (there !== undefined && (group.votes.length % 2 === 1 || moved.length > 1 || there.length > 1))
+    if (there !== undefined && (!hasSpareVote(group) || moved.length > 1 || there.length > 1))
       return refuse('MEMBER_EXISTS', `the group ${JSON.stringify(name)} has a member on ${member.host} already`, FIXED_SIZE_HINT)
     const successor = there?.[0] ?? member
     const votes = group.votes.filter((succession) => succession !== there)

@@ -106,7 +106,7 @@ export class GroupUsers {
     if (action === 'delete') return this.delete(host, name, timeoutMs)
     if (action === 'restore') return this.#restore(host, name, hosts, timeoutMs)
     const from = random.pick(group?.hosts ?? [])
-    const mayShrink = group !== undefined && group.hosts.length % 2 === 0
+    const mayShrink = group?.hosts.length === 4
     const free = this.places.filter((place) => mayShrink || place === from || group?.hosts.includes(place) !== true)
     if (group?.moves.length !== 0) this.#world.coverage.hit('group moved during a move')
     if (free.length === 0) return

@@ -219,18 +219,12 @@ export class GroupsRun {
     }
   }
 
-  /**
-   * A member stops after an I/O error, as a lone one does. During a move within its host, the list shows its successor instead. The group
-   * may still need its vote, if another member is lost.
-   */
+  /** A member stops after an I/O error, as a lone one does. */
   async #restartAfterDiskErrors(): Promise<void> {
-    for (const { groups, life, name } of runningHosts(this.world)) {
+    for (const { groups, life } of runningHosts(this.world)) {
       const listed = (await groups?.list({ untilMs: Infinity, stale: true }).catch(() => [])) ?? []
-      const hasFailed = listed.some(({ error }) => error?.code === 'IO_ERROR' || error?.code === 'SYNC_FAILED')
-      const mayHaveFailed = listed.some(
-        ({ leader, moves }) => leader === null && moves.some(({ from, to }) => from === name && to === name),
-      )
-      if ((hasFailed || mayHaveFailed) && life.injectedErrors.has('EIO')) life.member.stop()
+      if (listed.some(({ error }) => error?.code === 'IO_ERROR' || error?.code === 'SYNC_FAILED') && life.injectedErrors.has('EIO'))
+        life.member.stop()
     }
   }
 
