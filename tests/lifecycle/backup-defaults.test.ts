@@ -92,6 +92,18 @@ it('snapshot save --stale says how to save a member that has restarted without a
   expect(JSON.parse(salvaged.out)).toMatchObject({ keys: 1, lostKeys: [] })
 })
 
+it('snapshot save --stale says how to save a member that cannot check the password without a quorum', async () => {
+  const site = await nodeSite('balsad')
+  const [, ...others] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  const ctl = (...args: string[]) => balsactl(['--endpoints', site.firstEndpoint, '--timeout=60s', ...args], { stdin: 'example\n' })
+  await ctl('user', 'add', 'root')
+  await ctl('user', 'grant-role', 'root', 'root')
+  expect(await ctl('auth', 'enable')).toMatchObject({ code: 0 })
+  await Promise.all(others.map((node) => node.close()))
+  const refused = await ctl('--user=root:example', 'snapshot', 'save', site.path('backup'), '--stale')
+  expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('stop it and run balsactl salvage') })
+})
+
 it.each(['openStore', 'replicate'] as const)('a single node of %s refuses an older log until that is accepted', async (entryPoint) => {
   const site = await nodeSite(entryPoint)
   const addOnce = async () => {
