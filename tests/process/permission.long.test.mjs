@@ -1,23 +1,20 @@
 // @ts-check
-/** Tests applications under Node's permission model, with whichever version of Node.js runs the test. */
+/** Tests applications under Node's permission model. */
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { root } from '../../scripts/processes.mjs'
+import { LocalCluster } from '../support/local-cluster.mjs'
 import { appDirectory } from './apps.mjs'
 
 const LIMIT = { timeout: 120_000 }
-const has = (/** @type {string} */ flag) => process.allowedNodeEnvironmentFlags.has(flag)
-const SWITCH = has('--permission') ? '--permission' : '--experimental-permission'
-const NETWORK = has('--allow-net') ? ['--allow-net'] : []
-/** Matches Balsa's error on later versions of Node.js, whose permission model forbids fsync entirely. */
-const NO_FSYNC = /^CONFIG --permission does not allow Balsa to fsync its files/m
 
 /** @type {Record<string, string>} */
 const PROGRAMS = {
   'a single node': `const store = await balsa.openStore({ dataDir }); result = await store.increment('n'); await store.close()`,
   'a cluster member': `const store = await balsa.openStore({ dataDir, ...place }); result = await store.increment('n'); await store.close()`,
+  'a shared store': `const store = await balsa.openStore({ dataDir, shared: true }); result = await store.increment('n'); await store.close()`,
   replicate: `const counter = await balsa.replicate({ dataDir, ...place, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
     result = await counter.commands.add(); await counter.close()`,
 }
@@ -33,8 +30,8 @@ async function restricted(context, program) {
     let result
     try { ${program}; console.log('result', String(result)) } catch (error) { console.log(error.code, error.message) }`,
   )
-  const run = async (/** @type {string[]} */ flags) => {
-    const app = start([SWITCH, `--allow-fs-read=${root}`, `--allow-fs-read=${directory}`, ...flags, 'app.js'])
+  const run = async (/** @type {string[]} */ flags, env = {}) => {
+    const app = start(['--permission', `--allow-fs-read=${root}`, `--allow-fs-read=${directory}`, ...flags, 'app.js'], env)
     await app.exited
     return app.output()
   }
@@ -42,17 +39,28 @@ async function restricted(context, program) {
 }
 
 for (const [name, program] of Object.entries(PROGRAMS)) {
-  test(`${name} names a missing Node.js permission, and works once it is granted`, LIMIT, async (context) => {
+  test(`${name} refuses to start with or without the other permissions, and creates nothing`, LIMIT, async (context) => {
     const { dataDir, run } = await restricted(context, program)
-    assert.match(await run([...NETWORK, '--allow-worker']), /^CONFIG .*add --allow-fs-write=.*data/m)
+    for (const flags of [[], ['--allow-net', '--allow-worker', `--allow-fs-write=${dataDir}/*`]])
+      assert.match(await run(flags), /^CONFIG --permission does not allow Balsa to fsync its files/m)
     assert.equal(existsSync(dataDir), false)
-    const granted = [...NETWORK, `--allow-fs-write=${dataDir}/*`]
-    const first = await run([...granted, '--allow-worker'])
-    if (Number.parseInt(process.versions.node, 10) >= 24 && NO_FSYNC.test(first)) return assert.equal(existsSync(dataDir), false)
-    assert.match(first, /^result 1$/m)
-    assert.match(await run(granted), /^result 2$/m)
   })
 }
+
+test('connect names the missing --allow-net, and works once it is granted', LIMIT, async (context) => {
+  const { directory, run } = await restricted(
+    context,
+    `const store = await balsa.connect({ endpoints: process.env.ENDPOINTS.split(',') }); result = await store.increment('n'); await store.close()`,
+  )
+  const cluster = await LocalCluster.start({ directory: join(directory, 'cluster'), size: 1 })
+  try {
+    const env = { ENDPOINTS: cluster.endpoints.join() }
+    assert.match(await run([], env), /^CONFIG .*add --allow-net/m)
+    assert.match(await run(['--allow-net'], env), /^result 1$/m)
+  } finally {
+    await cluster.destroy()
+  }
+})
 
 test("Balsa's workers have the application's permissions", LIMIT, async (context) => {
   const internal = join(root, 'packages/host/dist/runtime/worker-options.js')

@@ -2,11 +2,11 @@
  * Ownership and permissions of a data directory. Container volumes often belong to another user or are group-writable, so those are
  * accepted: Balsa restricts what it owns and warns about the rest.
  */
-import { closeSync, constants, fchmodSync, fstatSync, openSync, promises, type Stats } from 'node:fs'
+import { closeSync, constants, fchmodSync, fstatSync, openSync, type Stats } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { BalsaError } from '@balsa/raft'
 import { codeOf, messageOf, shellWord } from '@balsa/util/internal'
-import { denialError, isDenial, isPermitted, isRestricted, notPermitted, requireNetwork } from '../runtime/permissions.js'
+import { requireFsync } from '../runtime/permissions.js'
 import { BLOCKING_CALLS } from './file-calls.js'
 import { isClaim } from './lock-claim.js'
 import { fileSystemOn } from './node-file-system.js'
@@ -34,33 +34,6 @@ const ownership = ({ uid, gid, mode }: Stats): string => `owner ${uid}, group ${
 const unusable = (directory: string, reason: string, hint: string): BalsaError =>
   new BalsaError('DATA_DIRECTORY', `cannot use data directory ${directory}: ${reason}`, { hint })
 
-/** Checks in advance for anything that Node's permission model would deny later. @throws CONFIG */
-async function requirePermissions(path: string): Promise<void> {
-  const missing = ['read', 'write'].filter((access) => ![path, join(path, 'tables')].every((each) => isPermitted(`fs.${access}`, each)))
-  if (missing.length > 0) {
-    // Suggest `path/*`, because a plain path grants a directory's contents only if the directory exists when Node.js starts.
-    throw notPermitted(
-      `use the data directory ${path}`,
-      missing.map((access) => `--allow-fs-${access}=${shellWord(join(path, '*'))}`).join(' '),
-    )
-  }
-  const exists = (await fs.stat(path).catch(() => null)) !== null
-  if (!exists && process.platform !== 'win32' && !isPermitted('fs.read', dirname(path)))
-    throw notPermitted(
-      `fsync the parent of the new data directory ${path}`,
-      `--allow-fs-read=${shellWord(dirname(path))}, or create the directory first`,
-    )
-  const handle = await promises.open(exists ? path : dirname(path), 'r').catch(() => null)
-  try {
-    await handle?.datasync()
-  } catch (error) {
-    if (isDenial(error)) throw denialError('fsync its files', error)
-  } finally {
-    await handle?.close()
-  }
-  requireNetwork('listen on the socket that locks its data directory')
-}
-
 /** Throws if an ancestor of `path` is a file. Windows reports such a path as merely missing. */
 async function requireNoFileAbove(path: string): Promise<void> {
   for (let above = dirname(path); above !== dirname(above); above = dirname(above)) {
@@ -72,7 +45,7 @@ async function requireNoFileAbove(path: string): Promise<void> {
 
 /** Returns the directory to work in. A symbolic link is resolved once, so changing it later cannot redirect a running member. */
 export async function resolveDirectory(path: string, { create }: { readonly create: boolean }): Promise<string> {
-  if (isRestricted()) await requirePermissions(path)
+  requireFsync()
   const found = await fs.lstat(path).catch((cause: unknown) => {
     if (codeOf(cause) === 'ENOENT') return null
     throw unusable(path, messageOf(cause), 'Check the path and its permissions.')
@@ -80,7 +53,7 @@ export async function resolveDirectory(path: string, { create }: { readonly crea
   if (found === null && !create) throw unusable(path, 'it does not exist', "Pass the member's --data-dir.")
   if (found === null) {
     await requireNoFileAbove(path)
-    await fileSystemOn({ calls: isRestricted() ? undefined : BLOCKING_CALLS }).makeDirectory(path)
+    await fileSystemOn({ calls: BLOCKING_CALLS }).makeDirectory(path)
   }
   const stats = await fs.stat(path).catch((cause: unknown) => {
     throw unusable(path, `the symbolic link cannot be followed (${String(codeOf(cause))})`, 'Mount or create its target.')
@@ -94,10 +67,7 @@ export async function resolveDirectory(path: string, { create }: { readonly crea
       'Run as its owner, or give this user access (chown; in Kubernetes, securityContext.fsGroup).',
     )
   })
-  if (found?.isSymbolicLink() !== true) return path
-  const target = await fs.realpath(path)
-  if (isRestricted()) await requirePermissions(target)
-  return target
+  return found?.isSymbolicLink() === true ? fs.realpath(path) : path
 }
 
 /** Makes Balsa's files private, and returns warnings about what other users can still access. The caller holds the directory lock. */

@@ -1,7 +1,6 @@
 /** The asynchronous system calls behind `NodeFileSystem`. They reject with Node's own errors. */
 import * as fs from 'node:fs'
 import { promisify } from 'node:util'
-import { invariant } from '@balsa/util/internal'
 
 export interface FileStatus {
   readonly size: number
@@ -9,8 +8,6 @@ export interface FileStatus {
 }
 
 export interface FileCalls {
-  /** Whether `fs.fdatasyncSync` may be called on the descriptors. */
-  readonly allowsBlockingSync: boolean
   open(path: string, flags: number, mode: number): Promise<number>
   close(descriptor: number): Promise<void>
   fstat(descriptor: number): Promise<FileStatus>
@@ -32,7 +29,6 @@ export const isDirectory = ({ mode }: FileStatus): boolean => (mode & fs.constan
 
 /** Runs the calls in Node's thread pool. The callback API is about 1.5 times as fast as fs.promises, measured on fdatasync. */
 export const POOL_CALLS: FileCalls = {
-  allowsBlockingSync: true,
   open: promisify(fs.open),
   close: promisify(fs.close),
   fstat: promisify(fs.fstat),
@@ -54,7 +50,6 @@ export const POOL_CALLS: FileCalls = {
 
 /** Runs the calls on this thread. It suits a few small ones while there is no file thread, such as creating the data directory. */
 export const BLOCKING_CALLS: FileCalls = {
-  allowsBlockingSync: true,
   open: async (path, flags, mode) => fs.openSync(path, flags, mode),
   close: async (descriptor) => fs.closeSync(descriptor),
   fstat: async (descriptor) => fs.fstatSync(descriptor),
@@ -69,30 +64,4 @@ export const BLOCKING_CALLS: FileCalls = {
   mkdir: async (path, mode) => fs.mkdirSync(path, mode),
   rename: async (from, to) => fs.renameSync(from, to),
   unlink: async (path) => fs.unlinkSync(path),
-}
-
-/** Returns the calls to use under `--permission`, where Node.js can fsync a file only through its FileHandle. */
-export function handleCalls(): FileCalls {
-  const handles = new Map<number, fs.promises.FileHandle>()
-  const handleOf = (descriptor: number): fs.promises.FileHandle => {
-    const handle = handles.get(descriptor)
-    invariant(handle !== undefined, 'the descriptor is open')
-    return handle
-  }
-  return {
-    ...POOL_CALLS,
-    allowsBlockingSync: false,
-    async open(path, flags, mode) {
-      const handle = await fs.promises.open(path, flags, mode)
-      handles.set(handle.fd, handle)
-      return handle.fd
-    },
-    close(descriptor) {
-      const handle = handleOf(descriptor)
-      handles.delete(descriptor)
-      return handle.close()
-    },
-    fsync: (descriptor) => handleOf(descriptor).sync(),
-    fdatasync: (descriptor) => handleOf(descriptor).datasync(),
-  }
 }

@@ -12,7 +12,6 @@ import { closeSync, openSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import { hasRoomForThread, SMALL_CODE_RANGE_MB } from '../runtime/address-space.js'
 import { ownsProcess } from '../runtime/own-process.js'
-import { isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, POOL_CALLS } from './file-calls.js'
 
 /** The same size as Node's own pool. Several threads keep the log's fsync from waiting behind a checkpoint's fsyncs. */
@@ -57,7 +56,7 @@ for (;;) {
   }
 }`
 
-type Name = Exclude<keyof FileCalls, 'allowsBlockingSync' | 'open' | 'close'>
+type Name = Exclude<keyof FileCalls, 'open' | 'close'>
 type Response = {
   readonly result?: unknown
   readonly failure?: { readonly message: string; readonly code: unknown; readonly errno: unknown }
@@ -113,7 +112,6 @@ export class FileThreads {
       (...args: Parameters<FileCalls[Key]>) =>
         this.#call([name, ...args], () => Reflect.apply(POOL_CALLS[name], undefined, args) as Promise<never>)
     return {
-      allowsBlockingSync: true,
       // Never open a file in a file thread. When a worker exits, it closes each descriptor that it opened but did not close itself. By then
       // the number may belong to another file. `trackUnmanagedFds` cannot turn that off in a nested worker.
       open: async (path, flags, mode) => (this.#hasThread() ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
@@ -265,8 +263,8 @@ function createShared(): FileThreads {
   return new FileThreads({ poolThreads: ownsProcess() ? poolThreadsBesideLookups(process.env['UV_THREADPOOL_SIZE']) : 0 })
 }
 
-/** Returns the shared file threads, or null (--permission, Bun, Deno) where they could not fsync or use our descriptors. */
+/** Returns the shared file threads, or null on Bun and Deno, where they could not use our descriptors. */
 export const fileThreads = (): FileThreads | null =>
-  isRestricted() || 'bun' in process.versions || 'deno' in process.versions ? null : (shared ??= createShared())
+  'bun' in process.versions || 'deno' in process.versions ? null : (shared ??= createShared())
 
 let shared: FileThreads | undefined

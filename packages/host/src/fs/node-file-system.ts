@@ -4,9 +4,9 @@ import { basename, dirname } from 'node:path'
 import { BalsaError, type FileHandle, type FileSystem } from '@balsa/raft'
 import { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock } from '@balsa/raft/internal'
 import { codeOf, invariant } from '@balsa/util/internal'
-import { denialError, isDenial, isRestricted } from '../runtime/permissions.js'
+import { denialError, isDenial } from '../runtime/permissions.js'
 import { hasNoInodes } from './disk-space.js'
-import { type FileCalls, handleCalls, isDirectory, isFile, POOL_CALLS } from './file-calls.js'
+import { type FileCalls, isDirectory, isFile, POOL_CALLS } from './file-calls.js'
 import { FsyncPolicy } from './fsync-policy.js'
 
 const FILE_MODE = 0o600
@@ -240,8 +240,8 @@ export class NodeFileSystem implements FileSystem {
    * thread. Default: never block.
    */
   constructor(options: { readonly mayWait?: () => boolean } = {}) {
-    const { calls = isRestricted() ? handleCalls() : POOL_CALLS, clock = SYSTEM_CLOCK, beforeChange } = systems.get(options) ?? {}
-    const mayWait = (calls.allowsBlockingSync ? options.mayWait : undefined) ?? (() => false)
+    const { calls = POOL_CALLS, clock = SYSTEM_CLOCK, beforeChange } = systems.get(options) ?? {}
+    const mayWait = options.mayWait ?? (() => false)
     this.#calls = calls
     this.#shared = { calls, retries: new Retries(clock), fsyncPolicy: new FsyncPolicy(mayWait), beforeChange }
   }

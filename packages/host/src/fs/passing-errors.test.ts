@@ -14,7 +14,7 @@ function virtualClock(): RetryClock {
 const failure = (code: string): Error => Object.assign(new Error(code), { code })
 
 /** Returns a real file system on which the call `name` fails with `code` for `forMs` of virtual time. */
-async function failing(name: Exclude<keyof FileCalls, 'allowsBlockingSync'>, code: string, forMs: number) {
+async function failing(name: keyof FileCalls, code: string, forMs: number) {
   const clock = virtualClock()
   let attempts = 0
   const call = (...args: unknown[]): unknown => {

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { isPermitted, isRestricted, mayStartWorkers, mayUseNetwork } from './permissions.js'
+import { requireNetwork } from './permissions.js'
 
 it.each([
   [['--permission-audit'], undefined, true],
@@ -7,12 +7,12 @@ it.each([
   [[], '--no-warnings  --permission-audit', true],
   [['--permission'], undefined, false],
   [['--permission'], '--title=--permission-audit', false],
-])('needs no --allow flag only under --permission-audit: %j, NODE_OPTIONS=%s', (execArgv, NODE_OPTIONS, isAllowed) => {
-  const deniesAll = { permission: { has: () => false }, allowedNodeEnvironmentFlags: new Set(['--allow-net']) }
-  vi.stubGlobal('process', { ...process, ...deniesAll, execArgv, env: { NODE_OPTIONS } })
+])('needs no --allow-net only under --permission-audit: %j, NODE_OPTIONS=%s', (execArgv, NODE_OPTIONS, isAllowed) => {
+  vi.stubGlobal('process', { ...process, permission: { has: () => false }, execArgv, env: { NODE_OPTIONS } })
   try {
-    expect(isRestricted()).toBe(true)
-    expect([isPermitted('fs.write', '/data'), mayUseNetwork(), mayStartWorkers()]).toEqual([isAllowed, isAllowed, isAllowed])
+    const connect = () => requireNetwork('connect')
+    if (isAllowed) expect(connect).not.toThrow()
+    else expect(connect).toThrow('add --allow-net')
   } finally {
     vi.unstubAllGlobals()
   }

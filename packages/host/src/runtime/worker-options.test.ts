@@ -11,16 +11,3 @@ it.each([
 ])('reduces NODE_OPTIONS=%s to what module resolution needs', (given, kept) => {
   expect(withoutPreloads({ NODE_OPTIONS: given, TZ: 'UTC' })).toEqual({ execArgv: [], env: { NODE_OPTIONS: kept, TZ: 'UTC' } })
 })
-
-it('passes the permission flags on, from the command line and from NODE_OPTIONS', () => {
-  const execArgv = ['--import', 'agent', '--permission', '--allow-fs-read', '/app', '--allow-worker', '-e', 'code']
-  const NODE_OPTIONS = '-r agent --allow-fs-write="/my data" --allow-fs-read "/my data" --inspect'
-  expect(withoutPreloads({ NODE_OPTIONS }, { execArgv, restricted: true })).toEqual({
-    execArgv: ['--permission', '--allow-fs-read', '/app', '--allow-worker'],
-    env: { NODE_OPTIONS: '--allow-fs-write="/my data" --allow-fs-read "/my data"' },
-  })
-})
-
-it('lets a worker inherit all options if permissions are restricted without a --permission flag', () => {
-  expect(withoutPreloads({}, { execArgv: ['--experimental-default-config-file'], restricted: true })).toEqual({})
-})

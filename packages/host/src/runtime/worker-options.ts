@@ -7,31 +7,14 @@ import { isRestricted } from './permissions.js'
 const RESOLVER =
   /(?<=^|\s)(?:-r|--require|--(?:experimental-)?loader)[ =](?:"[^"]*\.pnp\.(?:c?js|loader\.mjs)"|\S*\.pnp\.(?:c?js|loader\.mjs)(?=\s|$))/g
 
-const PERMISSION_SWITCH = /^--(?:experimental[-_])?permission/
-const PERMISSION_FLAG = /^--(?:(?:experimental[-_])?permission|allow[-_])/
-const TAKES_PATH = /^--allow[-_]fs[-_](?:read|write)$/
-/** One argument in NODE_OPTIONS, with its quotes. */
-const WORD = /(?:"(?:\\.|[^"\\])*"|[^\s"])+/g
-
-const unquoted = (word = ''): string => word.replaceAll('"', '')
-
-const permissionFlagsIn = (words: readonly string[]): string[] =>
-  words.filter((word, at) => PERMISSION_FLAG.test(unquoted(word)) || TAKES_PATH.test(unquoted(words[at - 1])))
-
 /**
  * Options for a worker that runs only Balsa's code. Workers otherwise inherit the application's flags and NODE_OPTIONS, and would run its
- * preloads again, such as a monitoring agent that opens a port. Process-wide settings, such as the heap limit, still apply. A worker with
- * its own flags would escape `--permission`, so the permission flags are passed on.
+ * preloads again, such as a monitoring agent that opens a port. Process-wide settings, such as the heap limit, still apply.
  */
-export function withoutPreloads(
-  env: NodeJS.ProcessEnv = process.env,
-  { execArgv, restricted } = { execArgv: process.execArgv, restricted: isRestricted() },
-): Pick<WorkerOptions, 'execArgv' | 'env'> {
-  const given = env['NODE_OPTIONS'] ?? ''
-  const [flags, inEnv] = restricted ? [permissionFlagsIn(execArgv), permissionFlagsIn(given.match(WORD) ?? [])] : [[], []]
-  // If no flag enables the permission model, it was enabled elsewhere, as in a configuration file. Inherit all options to keep it on.
-  if (restricted && ![...flags, ...inEnv].some((word) => PERMISSION_SWITCH.test(unquoted(word)))) return {}
-  return { execArgv: flags, env: { ...env, NODE_OPTIONS: [...(given.match(RESOLVER) ?? []), ...inEnv].join(' ') } }
+export function withoutPreloads(env: NodeJS.ProcessEnv = process.env): Pick<WorkerOptions, 'execArgv' | 'env'> {
+  // A worker with flags of its own would escape `--permission`.
+  if (isRestricted()) return {}
+  return { execArgv: [], env: { ...env, NODE_OPTIONS: (env['NODE_OPTIONS']?.match(RESOLVER) ?? []).join(' ') } }
 }
 
 /**

@@ -3,7 +3,7 @@ import { compileFunction } from 'node:vm'
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads'
 import { ServerConnection } from '@balsa/client/internal'
 import { NodeClock } from '@balsa/host'
-import { hasRoomForThread, isWorkingDirectoryGone, mayStartWorkers, withoutPreloads } from '@balsa/host/internal'
+import { hasRoomForThread, isWorkingDirectoryGone, requireFsync, withoutPreloads } from '@balsa/host/internal'
 import type { LocalChannel } from '@balsa/kv/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
 import type { Connection, ConnectionHandlers } from '@balsa/raft/internal'
@@ -27,9 +27,6 @@ import { WORKER_FILES } from './worker-files.js'
 const NO_WORKER =
   'openStore cannot find its worker file, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Import the built package, or pass worker: false.'
-const WORKER_NOT_ALLOWED =
-  '--permission allows no worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
-  'Add --allow-worker, or pass worker: false.'
 const NO_ROOM_FOR_WORKER =
   'ulimit -v leaves no room for a worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Raise the limit, or pass worker: false.'
@@ -80,7 +77,6 @@ const starting = new Set<Worker>()
 
 /** Starts the worker from its file or its inlined source. Returns the warning to give if it cannot. */
 async function startWorker(port: MessagePort): Promise<Worker | string> {
-  if (!mayStartWorkers()) return WORKER_NOT_ALLOWED
   if (isWorkingDirectoryGone()) return NO_WORKING_DIRECTORY
   const code = await workerCode()
   // There is no code only when Balsa runs from its TypeScript sources.
@@ -148,6 +144,8 @@ export class MemberThread implements MemberHandle {
   }
 
   static async open(settings: StoreSettings, context: OpenContext, useWorker: boolean): Promise<MemberThread> {
+    // Refuse before the worker starts, which --permission may not allow either.
+    requireFsync()
     const { port1: control, port2: remote } = new MessageChannel()
     const started = useWorker ? await startWorker(remote) : null
     if (typeof started === 'string') context.warn(started)

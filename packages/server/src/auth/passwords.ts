@@ -5,14 +5,7 @@
 import { createHmac, randomBytes, scrypt, type scryptSync, timingSafeEqual } from 'node:crypto'
 import { compileFunction } from 'node:vm'
 import { type MessagePort, Worker } from 'node:worker_threads'
-import {
-  hasRoomForThread,
-  isWorkingDirectoryGone,
-  mayStartWorkers,
-  notPermitted,
-  SMALL_CODE_RANGE_MB,
-  withoutPreloads,
-} from '@balsa/host/internal'
+import { hasRoomForThread, isWorkingDirectoryGone, SMALL_CODE_RANGE_MB, withoutPreloads } from '@balsa/host/internal'
 import { type AuthState, bytesEqual } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { networkOf } from '../base/remote.js'
@@ -152,8 +145,6 @@ export class Passwords {
     if (Buffer.byteLength(job.password) > MAX_PASSWORD_BYTES)
       return Promise.reject(new BalsaError('TOO_LARGE', `passwords are limited to ${MAX_PASSWORD_BYTES} bytes`))
     if (signal?.aborted === true) return Promise.reject(abandoned())
-    if (!mayStartWorkers())
-      return Promise.reject(new BalsaError('UNAVAILABLE', notPermitted('hash passwords in a thread', '--allow-worker').message))
     if (this.#worker === null && !hasRoomForThread('small')) return Promise.reject(this.#noRoom())
     return new Promise((resolve, reject) => {
       const [owner, waiting] = [networkOf(from), { job, resolve, reject, unsubscribe: () => signal?.removeEventListener('abort', giveUp) }]
