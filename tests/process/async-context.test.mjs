@@ -332,7 +332,6 @@ test("a command does not see the loader's context with either implementation of 
     testCluster({ initial: {}, commands: { user: () => storage.getStore() ?? 'none' } })
       .then((cluster) => cluster.commands.user())
       .then(console.log)`
-  const variants = [[], ['--no-async-context-frame'], ['--experimental-async-context-frame']]
-  for (const flags of variants.filter((given) => given.every((flag) => process.allowedNodeEnvironmentFlags.has(flag))))
+  for (const flags of [[], ['--no-async-context-frame']])
     assert.equal(execFileSync(process.execPath, [...flags, '-e', program], { encoding: 'utf8' }), 'none\n', flags.join())
 })

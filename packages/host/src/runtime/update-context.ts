@@ -1,31 +1,13 @@
 /** Tells a store which update's function has called `update`, also after an await, so that the two updates do not wait for each other. */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { types } from 'node:util'
 import { asUpdateFunction, runningUpdateFunction } from '@balsa/raft/internal'
 
 const context = new AsyncLocalStorage<number>()
-let running = 0
-
-/** Up to Node.js 22, an enabled storage slows every promise of the process. */
-function ended(): void {
-  running -= 1
-  if (running === 0) context.disable()
-}
 
 /** Wraps an update's function. Returns any other value as it is, so that the usual validation sees it. */
 export function traced(updater: unknown): unknown {
   if (typeof updater !== 'function') return updater
-  return (...args: unknown[]): unknown => {
-    let result: unknown
-    running += 1
-    try {
-      result = context.run(runningUpdateFunction(), (): unknown => Reflect.apply(updater, undefined, args))
-      return result
-    } finally {
-      if (types.isPromise(result)) result.then(ended, ended)
-      else ended()
-    }
-  }
+  return (...args: unknown[]): unknown => context.run(runningUpdateFunction(), (): unknown => Reflect.apply(updater, undefined, args))
 }
 
 /** Calls `run` on behalf of the update function in whose async context it is, if any. */
