@@ -347,7 +347,7 @@ export function decodeRecord(
 function decodeBody(view: DataView, bytes: Uint8Array, type: number, at: number, length: number, where: () => string): LogRecord {
   if (type === RecordType.entry) return { type: 'entry', entry: decodeEntry(view, bytes, at, length, where) }
   if (type === RecordType.hardState) {
-    if (length !== HARD_STATE_BYTES) return wrongLength('hard state', length, where())
+    if (length !== HARD_STATE_BYTES) return corrupt(`hard state of ${length} bytes`, where())
     return { type: 'hardState', hardState: decodeHardState(view, at, where()) }
   }
   if (type === RecordType.head) return { type: 'head', head: decodeHead(view, bytes, at, length, where()) }
@@ -355,7 +355,7 @@ function decodeBody(view: DataView, bytes: Uint8Array, type: number, at: number,
 }
 
 function decodeEntry(view: DataView, bytes: Uint8Array, at: number, length: number, where: () => string): Entry {
-  if (length < ENTRY_HEADER_BYTES) return wrongLength('entry', length, where())
+  if (length < ENTRY_HEADER_BYTES) return corrupt(`entry of ${length} bytes`, where())
   const index = getU64(view, at)
   const term = getU64(view, at + 8)
   const type = view.getUint8(at + 24)
@@ -380,7 +380,7 @@ function decodeHardState(view: DataView, at: number, where: string): HardState {
 }
 
 function decodeHead(view: DataView, bytes: Uint8Array, at: number, length: number, where: string): LogHead {
-  if (length < HEAD_FIXED_BYTES) return wrongLength('head', length, where)
+  if (length < HEAD_FIXED_BYTES) return corrupt(`head of ${length} bytes`, where)
   const origin = view.getUint8(at)
   const lastIndex = getU64(view, at + 1)
   const lastTerm = getU64(view, at + 9)
@@ -396,14 +396,6 @@ function decodeHead(view: DataView, bytes: Uint8Array, at: number, length: numbe
     hardState: decodeHardState(view, at + 25, where),
     configuration: configurationAt(bytes.subarray(at + HEAD_FIXED_BYTES, at + length), where),
   }
-}
-
-/**
- * Keeps `${length}` out of the branches of `decodeBody`. If two of them convert the same number to a string, the optimizer of Node.js 20
- * can move the conversion before the branches, and then allocate the decoded record on top of that string. This corrupts the heap.
- */
-function wrongLength(what: string, length: number, where: string): never {
-  return corrupt(`${what} of ${length} bytes`, where)
 }
 
 function corrupt(what: string, where: string): never {
