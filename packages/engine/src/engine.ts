@@ -8,7 +8,7 @@
  *
  * Why an engine of our own: the state machine needs synchronous range reads, an error instead of a signal when a disk fails, and a checksum
  * behind every result, "absent" included. It must install without a native binary and run on the simulator's disk. LMDB has no checksums
- * and reports read errors as SIGBUS. The LevelDB bindings read ranges asynchronously, and SQLite needs an install script on Node.js 20.
+ * and reports read errors as SIGBUS. The LevelDB bindings read ranges asynchronously, and SQLite cannot use the simulator's disk.
  *
  * The index is a B+ tree and not a set of sorted runs, because every put reads the previous version anyway. One tree needs no filters,
  * tombstones or merging reads, and knows exactly how much of each file is live.

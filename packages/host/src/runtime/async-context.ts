@@ -7,10 +7,10 @@ import { ownsProcess } from './own-process.js'
 
 const TYPE = 'Balsa'
 /**
- * The private symbols under which a resource holds its context: up to Node.js 22, from 24, and with `--no-async-context-frame` from 24.24.
+ * The private symbols under which a resource holds its context: by default, and with `--no-async-context-frame` in early and later 26.x.
  * tests/process/async-context.test.mjs fails on a release that renames one.
  */
-const CONTEXT_KEYS: readonly unknown[] = ['kResourceStore', 'context_frame', 'kAsyncLocalStorageContext']
+const CONTEXT_KEYS: readonly unknown[] = ['context_frame', 'kResourceStore', 'kAsyncLocalStorageContext']
 
 // A resource inherits the current context, and this module may be loaded during a request. Node.js has no call that leaves all contexts.
 const EMPTY = new AsyncResource(TYPE)

@@ -15,7 +15,7 @@ export function reportedChain(socket: TLSSocket): readonly X509Certificate[] {
   return [...chain].map(({ raw }) => new X509Certificate(raw))
 }
 
-/** `#sentIssuers` leaks memory in Node.js, so it is disabled after this many DER bytes. Parsed, they take about ten times as much. */
+/** `#sentIssuers` leaks memory in early 26.x, so it is disabled after this many DER bytes. Parsed, they take about ten times as much. */
 const LEAK_LIMIT_BYTES = 2 * 1024 * 1024
 
 /** Checks the connections of one listener or dialer against a revocation list. */
@@ -64,8 +64,8 @@ export class RevocationCheck {
   }
 
   /**
-   * Returns every certificate sent after the leaf. Up to Node.js 24, reading them leaks memory, so this returns none once LEAK_LIMIT_BYTES
-   * is used up. That is safe, because `check` still requires an unrevoked path. Only two things then change:
+   * Returns every certificate sent after the leaf. Before Node.js 26.10, reading them leaks memory, so this returns none once
+   * LEAK_LIMIT_BYTES is used up. That is safe, because `check` still requires an unrevoked path. Only two things then change:
    * - A client with a valid path is admitted even if it also sends a revoked certificate.
    * - A client that sends an expired issuer before the valid one is refused.
    */
