@@ -14,7 +14,7 @@ import { outputPath, quote, relativeImport, typescriptOf } from './typescript.mj
  */
 export function generate(sources, folder) {
   const files = readDescriptors(compile(sources))
-  const packages = groupByPackage(files)
+  const packages = Map.groupBy(files, (file) => file.package)
   const output = new Map(files.map((file) => [outputPath(file), typescriptOf(file, `${folder}/${file.path}`)]))
   /** @param {string} path @param {string} text */
   const add = (path, text) => {
@@ -24,14 +24,6 @@ export function generate(sources, folder) {
   for (const [name, members] of packages) add(`${packageFile(name)}.ts`, packageIndex(name, members, folder))
   add('descriptors.ts', descriptors(files, folder))
   return new Map([...output].sort(([a], [b]) => (a < b ? -1 : 1)))
-}
-
-/** @param {readonly File[]} files @returns {Map<string, File[]>} */
-function groupByPackage(files) {
-  /** @type {Map<string, File[]>} */
-  const groups = new Map()
-  for (const file of files) groups.set(file.package, [...(groups.get(file.package) ?? []), file])
-  return groups
 }
 
 /** @param {string} name */

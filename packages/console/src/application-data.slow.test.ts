@@ -1,6 +1,6 @@
 import { Layout } from '@balsa/kv/internal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { fromText, showKey, toBase64 } from './bytes.js'
+import { fromText, showKey } from './bytes.js'
 import type { Gateway } from './gateway.js'
 import { type Listing, listKeys } from './keys.js'
 import { startMember } from './member.test-support.js'
@@ -15,7 +15,7 @@ beforeEach(async () => {
 })
 afterEach(() => started.close())
 
-const encode = (bytes: string | Uint8Array): string => toBase64(typeof bytes === 'string' ? fromText(bytes) : bytes)
+const encode = (bytes: string | Uint8Array): string => (typeof bytes === 'string' ? fromText(bytes) : bytes).toBase64()
 const put = (key: string | Uint8Array, value: string | Uint8Array, more = {}) =>
   gateway.call('v3/kv/put', { key: encode(key), value: encode(value), ...more })
 const addJob = (namespace: string, queue: string) => put(new Layout(queue, prefixOf(namespace)).key('job/1'), '{"addedMs":1}')

@@ -1,24 +1,17 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { fromBase64, fromHex, fromText, parseKey, showKey, toBase64, toHex, toText } from './bytes.js'
+import { fromHex, fromText, parseKey, showKey, toText } from './bytes.js'
 
 const bytes = fc.uint8Array({ maxLength: 40 })
 
 describe('bytes', () => {
-  it('round-trips bytes through the escaped key, hex and base64 notations', async () => {
+  it('round-trips bytes through the escaped key and hex notations', async () => {
     await fc.assert(
       fc.property(fc.oneof(bytes, fc.string({ unit: 'binary' }).map(fromText)), (value) => {
         expect(parseKey(showKey(value))).toEqual(value)
-        expect(fromHex(toHex(value))).toEqual(value)
-        expect(fromBase64(toBase64(value))).toEqual(value)
-        expect(toBase64(value)).toBe(Buffer.from(value).toString('base64'))
+        expect(fromHex(value.toHex())).toEqual(value)
       }),
     )
-  })
-
-  it('converts a value of the maximum size to base64 and back', () => {
-    const large = new Uint8Array(1_500_000).fill(200)
-    expect(fromBase64(toBase64(large)).length).toBe(large.length)
   })
 
   it('shows a key with its invisible characters escaped', () => {

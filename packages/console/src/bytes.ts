@@ -1,18 +1,5 @@
 /** Converts between bytes and lossless text notations, for showing and editing keys and values. */
-import { bytesEqual, keyFromString, keyToString } from '@balsa/machine/internal'
-
-/** The bytes converted per call, because JavaScript engines limit the number of arguments. */
-const CHUNK_BYTES = 8192
-
-/** Returns a string with one character per byte, for input of any length. */
-function toByteString(bytes: Uint8Array): string {
-  let text = ''
-  for (let at = 0; at < bytes.length; at += CHUNK_BYTES) text += keyToString(bytes.subarray(at, at + CHUNK_BYTES))
-  return text
-}
-
-export const toBase64 = (bytes: Uint8Array): string => btoa(toByteString(bytes))
-export const fromBase64 = (text: string): Uint8Array => keyFromString(atob(text))
+import { bytesEqual } from '@balsa/machine/internal'
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const encoder = new TextEncoder()
@@ -28,17 +15,13 @@ export function toText(bytes: Uint8Array): string | null {
   }
 }
 
-export function toHex(bytes: Uint8Array): string {
-  let text = ''
-  for (const byte of bytes) text += byte.toString(16).padStart(2, '0')
-  return text
-}
-
 /** Parses hexadecimal digits, ignoring whitespace. Returns null if the text is invalid. */
 export function fromHex(text: string): Uint8Array | null {
-  const digits = text.replace(/\s+/g, '')
-  if (digits.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(digits)) return null
-  return Uint8Array.from({ length: digits.length / 2 }, (_, at) => Number.parseInt(digits.slice(2 * at, 2 * at + 2), 16))
+  try {
+    return Uint8Array.fromHex(text.replace(/\s+/g, ''))
+  } catch {
+    return null
+  }
 }
 
 export const beginsWith = (bytes: Uint8Array, prefix: Uint8Array): boolean => bytesEqual(bytes.subarray(0, prefix.length), prefix)

@@ -1,6 +1,6 @@
 /** Builds the `balsactl` command lines that are equivalent to the console's actions. */
 import { shellWord } from '@balsa/util/internal'
-import { toHex, toText } from './bytes.js'
+import { toText } from './bytes.js'
 
 /** Whether the bytes are visible text. Other bytes are written in hexadecimal. */
 const isTypable = (bytes: Uint8Array): boolean => /^[^\p{Cc}\p{Cf}\p{Zl}\p{Zp}]*$/u.test(toText(bytes) ?? '\0')
@@ -71,7 +71,7 @@ export class Commands {
   #withBytes(words: readonly string[], bytes: readonly Uint8Array[]): string {
     // Use hex for a lone dash too, because it would mean standard input.
     const plain = bytes.every((part) => isTypable(part) && toText(part) !== '-')
-    const texts = bytes.map((part) => (plain ? (toText(part) ?? '') : toHex(part)))
+    const texts = bytes.map((part) => (plain ? (toText(part) ?? '') : part.toHex()))
     const guard = texts.some((text) => text.startsWith('-')) ? ['--'] : []
     return this.#line([...words, ...(plain ? [] : ['--hex']), ...guard, ...texts])
   }

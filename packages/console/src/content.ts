@@ -1,5 +1,5 @@
 /** The formats in which a value can be shown and edited. */
-import { fromHex, fromText, toHex, toText } from './bytes.js'
+import { fromHex, fromText, toText } from './bytes.js'
 import { compactJson, indentJson } from './format.js'
 
 export const FORMATS = ['text', 'json', 'hex'] as const
@@ -21,7 +21,7 @@ export function isCrlfText(value: Uint8Array): boolean {
 
 /** Formats a value for the editor. Returns null if it cannot be shown in this format. */
 export function write(value: Uint8Array, format: Format): string | null {
-  if (format === 'hex') return (toHex(value).match(new RegExp(`.{1,${2 * HEX_LINE}}`, 'g')) ?? []).map(inPairs).join('\n')
+  if (format === 'hex') return (value.toHex().match(new RegExp(`.{1,${2 * HEX_LINE}}`, 'g')) ?? []).map(inPairs).join('\n')
   const raw = toText(value)
   const text = raw !== null && isCrlfText(value) ? raw.replaceAll('\r\n', '\n') : raw
   if (text === null || UNFIT.test(text)) return null
@@ -67,7 +67,7 @@ const isInside = (byte = 0): boolean => (byte & 0xc0) === 0x80
 export function preview(value: Uint8Array, length: number): string {
   // Decode four bytes per character of the preview, the most that UTF-8 needs.
   const text = beginningOf(value, 4 * length)
-  if (text === null) return `0x${toHex(value.subarray(0, length / 2))}${value.length > length / 2 ? '…' : ''}`
+  if (text === null) return `0x${value.subarray(0, length / 2).toHex()}${value.length > length / 2 ? '…' : ''}`
   const shown = text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, ' ')
   return shown.length > length ? `${shown.slice(0, length)}…` : shown
 }

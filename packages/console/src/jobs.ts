@@ -10,7 +10,7 @@ import {
   type TransactionOutcome,
 } from '@balsa/kv'
 import { toKeyRange, type Transact } from '@balsa/kv/internal'
-import { fromBase64, fromText, toBase64 } from './bytes.js'
+import { fromText } from './bytes.js'
 import type { Gateway } from './gateway.js'
 
 interface Pair {
@@ -30,7 +30,7 @@ interface TxnResponse {
   }[]
 }
 
-const encode = (bytes: BytesLike): string => toBase64(typeof bytes === 'string' ? fromText(bytes) : bytes)
+const encode = (bytes: BytesLike): string => (typeof bytes === 'string' ? fromText(bytes) : bytes).toBase64()
 
 function rangeOf(selection: Selection): object {
   const { key, rangeEnd } = toKeyRange(selection)
@@ -81,7 +81,7 @@ const txnOf = ({ compare = [], success = [], failure = [] }: Transaction): objec
 
 function entryOf(pair: Pair): KeyValue {
   const metadata = { createRevision: Number(pair.create_revision), modRevision: Number(pair.mod_revision), version: Number(pair.version) }
-  return new KeyValue(fromBase64(pair.key), fromBase64(pair.value ?? ''), metadata, 0)
+  return new KeyValue(Uint8Array.fromBase64(pair.key), Uint8Array.fromBase64(pair.value ?? ''), metadata, 0)
 }
 
 function outcomeOf({ succeeded = false, responses = [] }: TxnResponse): TransactionOutcome {

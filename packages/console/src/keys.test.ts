@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import { fromText, showKey, toBase64 } from './bytes.js'
+import { fromText, showKey } from './bytes.js'
 import type { Gateway } from './gateway.js'
 import { countKeys, deleteIfUnchanged, deletePrefix, listKeys, parentOf, putIfUnchanged, readEntry } from './keys.js'
 import { startMember } from './member.test-support.js'
@@ -40,7 +40,7 @@ describe('a write', () => {
   it("keeps a key's lease when it overwrites the value", async () => {
     const { ID } = await gateway.call<{ ID: string }>('v3/lease/grant', { TTL: 60 })
     const key = fromText('leased')
-    await gateway.call('v3/kv/put', { key: toBase64(key), value: '', lease: ID })
+    await gateway.call('v3/kv/put', { key: key.toBase64(), value: '', lease: ID })
     const before = await readEntry(gateway, key)
     await putIfUnchanged(gateway, key, fromText('x'), before?.modRevision ?? 0)
     const after = await readEntry(gateway, key)

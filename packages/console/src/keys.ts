@@ -1,6 +1,6 @@
 import { prefixRange } from '@balsa/kv/internal'
 import { behindPrefix, type Bounds, type KeyRange, keyFromString, keyToString } from '@balsa/machine/internal'
-import { beginsWith, fromBase64, toBase64 } from './bytes.js'
+import { beginsWith } from './bytes.js'
 import type { Gateway } from './gateway.js'
 import { leaseId } from './leases.js'
 import { isDenied } from './refusal.js'
@@ -40,15 +40,15 @@ interface WireTxn {
 }
 
 export const entryOf = (wire: WireEntry): Entry => ({
-  key: fromBase64(wire.key ?? ''),
-  value: fromBase64(wire.value ?? ''),
+  key: Uint8Array.fromBase64(wire.key ?? ''),
+  value: Uint8Array.fromBase64(wire.value ?? ''),
   createRevision: Number(wire.create_revision ?? 0),
   modRevision: Number(wire.mod_revision ?? 0),
   version: Number(wire.version ?? 0),
   lease: wire.lease === undefined || wire.lease === '0' ? null : leaseId(wire.lease),
 })
 
-export const wireRange = ({ key, rangeEnd }: KeyRange) => ({ key: toBase64(key), range_end: toBase64(rangeEnd) })
+export const wireRange = ({ key, rangeEnd }: KeyRange) => ({ key: key.toBase64(), range_end: rangeEnd.toBase64() })
 
 const read = (gateway: Gateway, range: KeyRange, more: object = {}): Promise<WireRange> =>
   gateway.call('v3/kv/range', { ...wireRange(range), ...more })
@@ -174,20 +174,20 @@ const changed = ({ succeeded, responses }: WireTxn): Change => {
 
 /** Puts the key if its mod revision is still `modRevision`, where 0 means absent. The key keeps its lease. */
 export async function putIfUnchanged(gateway: Gateway, key: Uint8Array, value: Uint8Array, modRevision: number): Promise<Change> {
-  const put = { key: toBase64(key), value: toBase64(value), ignore_lease: modRevision > 0 }
+  const put = { key: key.toBase64(), value: value.toBase64(), ignore_lease: modRevision > 0 }
   // Read the entry in the same transaction, because another client could change it before a later read.
   const success = [{ request_put: put }, { request_range: { key: put.key } }]
   return changed(await gateway.call('v3/kv/txn', { ...unchanged(key, modRevision), success }))
 }
 
 export async function deleteIfUnchanged(gateway: Gateway, key: Uint8Array, modRevision: number): Promise<Change> {
-  const deletion = { request_delete_range: { key: toBase64(key) } }
+  const deletion = { request_delete_range: { key: key.toBase64() } }
   return changed(await gateway.call('v3/kv/txn', { ...unchanged(key, modRevision), success: [deletion] }))
 }
 
 const unchanged = (key: Uint8Array, modRevision: number) => ({
-  compare: [{ key: toBase64(key), target: 'MOD', result: 'EQUAL', mod_revision: String(modRevision) }],
-  failure: [{ request_range: { key: toBase64(key) } }],
+  compare: [{ key: key.toBase64(), target: 'MOD', result: 'EQUAL', mod_revision: String(modRevision) }],
+  failure: [{ request_range: { key: key.toBase64() } }],
 })
 
 /** Deletes all keys with the prefix, unless any of them was written after they were counted. */

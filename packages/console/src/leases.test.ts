@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { fromText, toBase64 } from './bytes.js'
+import { fromText } from './bytes.js'
 import { readLeases, revokeLease } from './leases.js'
 import { startMember } from './member.test-support.js'
 
@@ -15,7 +15,7 @@ it('lists leases with their keys and remaining time, and deletes the keys on rev
   expect(await readLeases(gateway, 10)).toEqual({ leases: [], total: 0, next: null })
   const granted: string[] = []
   for (const TTL of [60, 600]) granted.push((await gateway.call<{ ID: string }>('v3/lease/grant', { TTL })).ID)
-  for (const name of ['lock/a', 'lock/b']) await gateway.call('v3/kv/put', { key: toBase64(fromText(name)), value: '', lease: granted[0] })
+  for (const name of ['lock/a', 'lock/b']) await gateway.call('v3/kv/put', { key: fromText(name).toBase64(), value: '', lease: granted[0] })
   const { leases, total } = await readLeases(gateway, 10)
   expect([total, leases.length]).toEqual([2, 2])
   const held = leases.find(({ grantedSeconds }) => grantedSeconds === 60)
@@ -25,13 +25,13 @@ it('lists leases with their keys and remaining time, and deletes the keys on rev
   expect(await readLeases(gateway, 1)).toMatchObject({ leases: [{}], total: 2 })
   await revokeLease(gateway, held?.id ?? '')
   expect(await readLeases(gateway, 10)).toMatchObject({ leases: [{ grantedSeconds: 600, keys: [] }], total: 1 })
-  expect(await gateway.call('v3/kv/range', { key: toBase64(fromText('lock/a')) })).not.toHaveProperty('kvs')
+  expect(await gateway.call('v3/kv/range', { key: fromText('lock/a').toBase64() })).not.toHaveProperty('kvs')
 })
 
 it('refuses to list leases for a user who may not read all their keys', async () => {
   const { gateway } = started
   const { ID } = await gateway.call<{ ID: string }>('v3/lease/grant', { TTL: 60 })
-  await gateway.call('v3/kv/put', { key: toBase64(fromText('secret')), value: '', lease: ID })
+  await gateway.call('v3/kv/put', { key: fromText('secret').toBase64(), value: '', lease: ID })
   for (const [path, message] of [
     ['user/add', { name: 'root', password: 'root' }],
     ['user/grant', { user: 'root', role: 'root' }],

@@ -1,5 +1,4 @@
 /** A lease and its attached keys. Locks, elections and presence are built on leases. */
-import { fromBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'
 import { isDenied } from './refusal.js'
 
@@ -50,7 +49,7 @@ async function readLease(gateway: Gateway, id: string): Promise<Lease | null> {
   const full = await ask(true).catch(hidden)
   const { TTL = '0', grantedTTL = '0' } = full ?? (await ask(false))
   if (Number(TTL) < 0) return null
-  const keys = full === null ? null : (full.keys ?? []).map(fromBase64)
+  const keys = full === null ? null : (full.keys ?? []).map((key) => Uint8Array.fromBase64(key))
   return { id, leftSeconds: Number(TTL), grantedSeconds: Number(grantedTTL), keys }
 }
 

@@ -1,6 +1,6 @@
 /** Lists queues across namespaces, which the member searches for. */
 import { KeyPrefix, type QueueSummary, summarize } from '@balsa/kv/internal'
-import { fromBase64, toText } from './bytes.js'
+import { toText } from './bytes.js'
 import type { Gateway } from './gateway.js'
 import { transactOver } from './jobs.js'
 
@@ -25,7 +25,7 @@ export const prefixOf = (namespace: string): KeyPrefix | null => (namespace === 
 /** Returns the namespaces whose queues the user may read. One that is not UTF-8 is left out, because no URL or command can name it. */
 export async function findNamespaces(gateway: Gateway): Promise<Namespaces> {
   const found = await gateway.call<WireNamespaces>('console/namespaces', {})
-  const names = (found.namespaces ?? []).map((name) => toText(fromBase64(name))).filter((name) => name !== null)
+  const names = (found.namespaces ?? []).map((name) => toText(Uint8Array.fromBase64(name))).filter((name) => name !== null)
   return { names, isComplete: found.isComplete === true }
 }
 

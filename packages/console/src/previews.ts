@@ -1,5 +1,4 @@
 /** What the list of keys shows beside each name. */
-import { fromBase64, toBase64 } from './bytes.js'
 import { preview } from './content.js'
 import { formatBytes, formatDuration } from './format.js'
 import type { Gateway } from './gateway.js'
@@ -28,13 +27,15 @@ function previewOf({ exists = false, head = '', bytes, leftMs }: WirePreview): P
   if (!exists) return { ...known, text: 'deleted', isRemark: true }
   if (bytes === undefined) return { ...known, text: 'no preview: the values above are large', isRemark: true }
   if (bytes === 0) return { ...known, text: 'empty', isRemark: true }
-  return { ...known, text: preview(fromBase64(head), PREVIEW_LENGTH), isRemark: false }
+  return { ...known, text: preview(Uint8Array.fromBase64(head), PREVIEW_LENGTH), isRemark: false }
 }
 
 /** Returns a preview for each key of one page, in order. */
 export async function readPreviews(gateway: Gateway, keys: readonly Uint8Array[]): Promise<Preview[]> {
   if (keys.length === 0) return []
-  const { previews = [] } = await gateway.call<{ previews?: readonly WirePreview[] }>('console/previews', { keys: keys.map(toBase64) })
+  const { previews = [] } = await gateway.call<{ previews?: readonly WirePreview[] }>('console/previews', {
+    keys: keys.map((key) => key.toBase64()),
+  })
   return previews.map(previewOf)
 }
 

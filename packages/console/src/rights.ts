@@ -1,7 +1,7 @@
 /** The keys that the user may read. A member refuses a range unless the user may read all of it, so the console must ask for less. */
 import { prefixRange } from '@balsa/kv/internal'
 import { behindPrefix, type Bounds, boundsOf, keyFromString, merged } from '@balsa/machine/internal'
-import { fromBase64, showKey } from './bytes.js'
+import { showKey } from './bytes.js'
 import type { Gateway } from './gateway.js'
 
 interface WirePermission {
@@ -19,7 +19,7 @@ export async function readableRanges(gateway: Gateway, within: Bounds): Promise<
   const ranges = granted
     .flatMap(({ perm = [] }) => perm)
     .filter(({ permType }) => permType !== 'WRITE')
-    .map(({ key = '', range_end = '' }) => boundsOf({ key: fromBase64(key), rangeEnd: fromBase64(range_end) }))
+    .map(({ key = '', range_end = '' }) => boundsOf({ key: Uint8Array.fromBase64(key), rangeEnd: Uint8Array.fromBase64(range_end) }))
   return merged(ranges.map((range) => overlap(range, within)))
 }
 

@@ -120,7 +120,7 @@ export class Migration {
     if (source.clusterId === target.clusterId) throw new BalsaError('INVALID', 'source and target are the same cluster')
     const record: ProgressRecord = {
       source: source.clusterId.toString(16),
-      prefix: hex(prefix),
+      prefix: prefix.toHex(),
       revision: 0,
       run: Math.floor(options.random.next() * 2 ** 48),
       step: 0,
@@ -421,5 +421,3 @@ const isSame = (a: KeyValue | null, b: KeyValue | null): boolean =>
 function stop(signal: AbortSignal): never {
   throw new BalsaError('ABORTED', 'the migration was interrupted', { cause: signal.reason })
 }
-
-const hex = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')

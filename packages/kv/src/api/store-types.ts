@@ -1,5 +1,5 @@
 /** The arguments and results of the store's calls. */
-import { type Consistency, type KeyMetadata, keyToString, type SortTarget } from '@balsa/machine/internal'
+import { type Consistency, type KeyMetadata, type SortTarget } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 
 /** Bytes, or a string that is stored as UTF-8. A string with a lone surrogate is rejected with INVALID. */
@@ -375,7 +375,7 @@ function encodeForJson(bytes: Uint8Array): [string, 'utf8' | 'base64'] {
   try {
     return [textDecoder.decode(bytes), 'utf8']
   } catch {
-    return [btoa(keyToString(bytes)), 'base64']
+    return [bytes.toBase64(), 'base64']
   }
 }
 

@@ -29,12 +29,6 @@ function another(cluster: TestReplicas, ...members: readonly TestMember[]): Test
 const sameWords = (cluster: TestReplicas, expected: readonly string[]): Promise<void> =>
   cluster.until(() => cluster.alive.every(({ machine }) => machine.words.join() === expected.join()))
 
-function gate(): { readonly promise: Promise<void>; readonly open: () => void } {
-  let open = (): void => undefined
-  const promise = new Promise<void>((resolve) => (open = resolve))
-  return { promise, open: () => open() }
-}
-
 describe('crash and restart', () => {
   it('elects a new leader, and the old one restarts from its disk and catches up', async () => {
     const cluster = await TestReplicas.open(3, {}, { diskMs: 2 })
@@ -232,7 +226,7 @@ describe('a follower far behind', () => {
 
   it('a follower can be closed while it installs a snapshot', async () => {
     const { cluster, behind } = await leaveBehind(30)
-    const held = gate()
+    const held = Promise.withResolvers<void>()
     behind.machine.restoreGate = held.promise
     cluster.network.heal()
     await cluster.until(() => behind.storage.snapshots.latest !== null)
@@ -242,7 +236,7 @@ describe('a follower far behind', () => {
     const closing = behind.replica.close().then(() => (closed = true))
     await cluster.clock.advanceAsync(100)
     expect(closed).toBe(false)
-    held.open()
+    held.resolve()
     await cluster.run(closing)
     behind.alive = false
     await cluster.restart(behind)
@@ -272,7 +266,7 @@ describe('slow components', () => {
     const cluster = await TestReplicas.open(3, { core: { logCacheBytes: 0 }, limits: { maxApplyEntries: 4 } })
     const leader = await cluster.leader()
     const slow = another(cluster, leader)
-    const held = gate()
+    const held = Promise.withResolvers<void>()
     slow.machine.gate = held.promise
     await write(cluster, leader, ...words(0, 100))
     await cluster.clock.advanceAsync(500)
@@ -280,7 +274,7 @@ describe('slow components', () => {
     expect(slow.replica.status().commitIndex).toBeGreaterThan(slow.replica.status().appliedIndex + 90)
     expect((await cluster.leader()).id).toBe(leader.id)
     slow.machine.gate = null
-    held.open()
+    held.resolve()
     await sameWords(cluster, words(0, 100))
     expect(Math.max(...slow.machine.batches)).toBeLessThanOrEqual(4)
     await cluster.close()
@@ -289,7 +283,7 @@ describe('slow components', () => {
   it('a leader with a slow state machine delays proposals and reads until it has applied them', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
-    const held = gate()
+    const held = Promise.withResolvers<void>()
     leader.machine.gate = held.promise
     const call = leader.replica.propose(bytesOf('a'))
     await cluster.until(() => leader.replica.status().commitIndex > leader.replica.status().appliedIndex)
@@ -298,7 +292,7 @@ describe('slow components', () => {
     void Promise.race([call, read]).then(() => (early = true))
     await cluster.clock.advanceAsync(1000)
     expect(early).toBe(false)
-    held.open()
+    held.resolve()
     expect((await cluster.run(call)).result).toBe(1)
     expect(await cluster.run(read)).toEqual(['a'])
     await cluster.close()

@@ -64,7 +64,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   #trailers: FlatFields = NONE
   #listeners: ((reason: GrpcError) => void)[] | null = null
   #abort: AbortController | null = null
-  #writable: { readonly resolve: () => void; readonly reject: (error: GrpcError) => void; readonly promise: Promise<void> } | null = null
+  #writable: PromiseWithResolvers<void> | null = null
 
   constructor(host: CallHost, wire: CallWire, info: RequestInfo, method: Method) {
     this.#host = host
@@ -134,12 +134,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   writable(): Promise<void> {
     if (this.cancelled !== null) return Promise.reject(this.cancelled)
     if (this.queuedBytes === 0) return Promise.resolve()
-    if (this.#writable === null) {
-      let resolve: () => void = () => {}
-      let reject: (error: GrpcError) => void = resolve
-      const promise = new Promise<void>((...settle) => ([resolve, reject] = settle))
-      this.#writable = { resolve, reject, promise }
-    }
+    this.#writable ??= Promise.withResolvers()
     return this.#writable.promise
   }
 
