@@ -18,8 +18,10 @@ async function bootstrapDebian() {
   await installed('debootstrap', ['debootstrap'])
   const tree = join(CACHE, 'debian')
   rmSync(tree, { recursive: true, force: true })
-  // In its own mount namespace, an interrupted debootstrap leaves no mounts behind.
-  await succeed(['unshare', '--mount', 'debootstrap', '--variant=minbase', 'bookworm', tree], { timeoutMs: 1_800_000 })
+  // In its own mount namespace, an interrupted debootstrap leaves no mounts behind. Node.js needs libatomic1.
+  await succeed(['unshare', '--mount', 'debootstrap', '--variant=minbase', '--include=libatomic1', 'bookworm', tree], {
+    timeoutMs: 1_800_000,
+  })
   await succeed(['chroot', tree, 'useradd', '--uid=1000', '--create-home', 'node'])
   await succeed(['tar', '-cf', `${DEBIAN}.partial`, '--exclude=./var/cache/apt', '--exclude=./var/lib/apt', '-C', tree, '.'])
   renameSync(`${DEBIAN}.partial`, DEBIAN)
