@@ -66,7 +66,7 @@ async function threeInstances(wine, app) {
 /** @param {Wine} wine @param {string} app */
 async function counter(wine, app) {
   writeFileSync(join(app, 'counter.mts'), codeOf('README.md', 'ts'))
-  for (const n of [2, 4]) includes(await wine.node(['--experimental-strip-types', 'counter.mts'], app).succeeds(), `n is ${n}`)
+  for (const n of [2, 4]) includes(await wine.node(['counter.mts'], app).succeeds(), `n is ${n}`)
 }
 
 /** @param {Wine} wine @param {string} app */

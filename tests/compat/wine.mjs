@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { execute, installed, succeed } from './checks.mjs'
 
-/** The version to install. Node.js 24 does not start under Wine 8. */
-const NODE = 'nodejs=22'
+/** The version to install. It needs a newer Wine than Debian 12's Wine 8, under which Node.js 24 already does not start. */
+const NODE = 'nodejs=26'
 
 /** A stub of a Windows 10 library that Rust programs, such as the bundler, need. It maps `ProcessPrng` to the older name in Wine 8. */
 const BCRYPT_PRIMITIVES = 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n'
