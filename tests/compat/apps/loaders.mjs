@@ -64,7 +64,8 @@ export async function jest(project) {
     jest.setTimeout(120_000)
     ${COUNT}
     test('counts', async () => expect(await count()).toBe(process.env.EXPECTED))
-    test.each(${JSON.stringify(ENTRIES)})('%s', (name) => expect(Object.keys(require(name))).not.toEqual([]))
+    // balsa/service has only types.
+    test.each(${JSON.stringify(ENTRIES)})('%s', (name) => expect(Object.keys(require(name)).length > 0).toBe(name !== 'balsa/service'))
     test('testCluster', async () => {
       const cluster = await require('balsa').testCluster({ initial: { n: 0 }, commands: { add: (state) => ({ n: ++state.n }) } })
       expect(await cluster.commands.add()).toStrictEqual({ n: 1 })
@@ -80,7 +81,7 @@ export async function jest(project) {
 
 /** @param {Project} project */
 export async function typescript(project) {
-  await project.install('typescript@5.9.3', '@types/node@20.19.43', 'keyv@5.6.0', '@types/express-session@1.19.0', ...PEERS)
+  await project.install('typescript@7.1.2', '@types/node@26.6.13', 'keyv@5.6.0', '@types/express-session@1.19.0', ...PEERS)
   project.write(
     'app.ts',
     `${PROGRAM}
@@ -91,12 +92,15 @@ export async function typescript(project) {
     // @ts-expect-error: would compile if the types had resolved to any
     export const wrong = () => new KeyvBalsa(1)`,
   )
-  for (const module of ['commonjs', 'node16', 'nodenext']) {
-    await project.check(`CommonJS with module ${module}`, async () => {
-      await project.run([project.bin('tsc'), '--strict', '--target', 'es2022', '--module', module, 'app.ts'])
-      await runTwice(project, module, [process.execPath, 'app.js'])
+  const compiles = (/** @type {string} */ version, /** @type {string} */ module) =>
+    project.check(`${version}, CommonJS with module ${module}`, async () => {
+      await project.run([project.bin('tsc'), '--strict', '--target', 'es2022', '--types', 'node', '--module', module, 'app.ts'])
+      await runTwice(project, `${version}-${module}`, [process.execPath, 'app.js'])
     })
-  }
+  for (const module of ['commonjs', 'node16', 'nodenext']) await compiles('7.1', module)
+  // With `commonjs`, TypeScript 5 ignores `exports` and needs the package's `typesVersions`.
+  await project.install('typescript@5.9.3')
+  await compiles('5.9', 'commonjs')
 }
 
 /** @param {Project} project */

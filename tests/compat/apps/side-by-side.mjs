@@ -61,7 +61,7 @@ test('shares the store', async () => {
 
 /** @param {Project} project */
 export async function testFiles(project) {
-  await project.install('jest@30.5.2', 'vitest@4.1.12')
+  await project.install('jest@30.5.2', 'vitest@5.1.2')
   const imports = (/** @type {string} */ from) => `import { test } from '${from}'\nimport { openStore } from 'balsa'`
   const parallel = ['--maxWorkers=4', '--testTimeout=120000']
   const vitest = { type: 'mjs', head: imports('vitest') }

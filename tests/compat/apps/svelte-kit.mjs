@@ -1,9 +1,7 @@
 // @ts-check
-import { join } from 'node:path'
-import { root } from '../../../scripts/processes.mjs'
 import { until } from '../../support/local-cluster.mjs'
 import { pickPort } from '../../support/ports.mjs'
-import { equal, Running } from '../checks.mjs'
+import { equal } from '../checks.mjs'
 import { firstResponse, request, serving } from './project.mjs'
 
 const ROUTE = `import '../../mail.mjs'
@@ -15,13 +13,6 @@ export async function POST() {
   return new Response(String(count))
 }`
 
-/** SvelteKit needs Node.js 22.17. @param {import('./project.mjs').Project} project */
-async function recentNode(project) {
-  if (Number.parseInt(process.versions.node, 10) >= 24) return process.execPath
-  const output = await project.run([process.execPath, join(root, 'scripts/with-node.mjs'), '24', 'node', '-p', 'process.execPath'])
-  return output.split('\n').at(-1) ?? ''
-}
-
 /** @param {import('./project.mjs').Project} project */
 export async function svelteKit(project) {
   project.write('package.json', '{ "private": true, "type": "module" }')
@@ -31,8 +22,8 @@ export async function svelteKit(project) {
   project.write('vite.config.js', "import { sveltekit } from '@sveltejs/kit/vite'\nexport default { plugins: [sveltekit()] }")
   project.write('src/app.html', '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>')
   project.write('src/routes/+server.js', ROUTE)
-  const [node, port] = [await recentNode(project), await pickPort()]
-  const server = new Running(node, [project.bin('vite'), 'dev', '--host', '127.0.0.1', '--port', String(port)], project)
+  const port = await pickPort()
+  const server = project.start([project.bin('vite'), 'dev', '--host', '127.0.0.1', '--port', String(port)])
   const post = async () => (await firstResponse(port, '/', { method: 'POST' })).text
   await serving(server, 'SIGKILL', async () => {
     await project.check("an edit of the store's module keeps the data, and only the new worker runs jobs", async () => {
@@ -44,7 +35,7 @@ export async function svelteKit(project) {
       for (let left = 10; left > 0; left--) await server.until(`posting mail-${await post()}`)
     })
     await project.check('a build beside the server', async () => {
-      await project.run([node, project.bin('vite'), 'build'])
+      await project.run([process.execPath, project.bin('vite'), 'build'])
       equal(await post(), '12')
     })
   })
