@@ -6,8 +6,8 @@ import { pickPort } from '../support/ports.mjs'
 import { root } from '../../scripts/processes.mjs'
 import { equal, includes, Running, succeed } from './checks.mjs'
 
-/** The oldest release on conda-forge that `engines` admits. */
-const NODE_VERSION = '26.1'
+/** The oldest release that `engines` admits. */
+const NODE_VERSION = '26.10'
 const SMOKE = join(root, 'tests/compat/runtime-smoke.mjs')
 
 /** @param {readonly string[]} command @param {string} cwd */

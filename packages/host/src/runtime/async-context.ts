@@ -7,10 +7,10 @@ import { ownsProcess } from './own-process.js'
 
 const TYPE = 'Balsa'
 /**
- * The private symbols under which a resource holds its context: by default, and with `--no-async-context-frame` in early and later 26.x.
+ * The private symbols under which a resource holds its context: by default, and with `--no-async-context-frame`.
  * tests/process/async-context.test.mjs fails on a release that renames one.
  */
-const CONTEXT_KEYS: readonly unknown[] = ['context_frame', 'kResourceStore', 'kAsyncLocalStorageContext']
+const CONTEXT_KEYS: readonly unknown[] = ['context_frame', 'kAsyncLocalStorageContext']
 
 // A resource inherits the current context, and this module may be loaded during a request. Node.js has no call that leaves all contexts.
 const EMPTY = new AsyncResource(TYPE)

@@ -5,7 +5,7 @@ import type { AddressInfo, Server, Socket } from 'node:net'
 import { connect, type ConnectionOptions, createServer, type TLSSocket } from 'node:tls'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { NodeClock } from '../runtime/node-clock.js'
-import { reportedChain, RevocationCheck } from './peer-certificates.js'
+import { checkRevocation, reportedChain } from './peer-certificates.js'
 import { canonicalSerial } from './revocation-list.js'
 import type { TlsSource } from './tls-files.js'
 import { createTlsServer, dialerFor, tlsPeerSockets } from './tls-sockets.js'
@@ -173,15 +173,18 @@ async function verifiedSocket(sent: readonly Issued[]): Promise<TLSSocket> {
   return (await once(plain, 'secureConnection'))[0]
 }
 
-const checkPathOnly = (socket: TLSSocket) =>
-  new RevocationCheck('client', 0).check(socket, reportedChain(socket), [new X509Certificate(root.pem)], new Set([issuing.serial]))
+/** Hides the sent certificates that `reportedChain` lacks, so that only the search for a path can refuse the connection. */
+function checkPathOnly(socket: TLSSocket) {
+  vi.spyOn(socket, 'getPeerX509Certificate').mockReturnValue(undefined)
+  return checkRevocation('client', socket, reportedChain(socket), [new X509Certificate(root.pem)], new Set([issuing.serial]))
+}
 
 it.each([
   [[issuing], 'is revoked'],
   [[expired, issuing], 'cannot be checked'],
   [[future, issuing], 'cannot be checked'],
   [[renewed], null],
-])('requires a valid, unrevoked path even after LEAK_LIMIT_BYTES stops it reading sent certificates (%#)', async (sent, reason) => {
+])('requires a valid, unrevoked path even if Node.js does not report every sent certificate (%#)', async (sent, reason) => {
   expect(checkPathOnly(await verifiedSocket(sent))).toEqual(reason === null ? expect.any(Array) : expect.stringContaining(reason))
 })
 

@@ -15,69 +15,46 @@ export function reportedChain(socket: TLSSocket): readonly X509Certificate[] {
   return [...chain].map(({ raw }) => new X509Certificate(raw))
 }
 
-/** `#sentIssuers` leaks memory in early 26.x, so it is disabled after this many DER bytes. Parsed, they take about ten times as much. */
-const LEAK_LIMIT_BYTES = 2 * 1024 * 1024
-
-/** Checks the connections of one listener or dialer against a revocation list. */
-export class RevocationCheck {
-  readonly #otherSide: 'client' | 'server'
-  #leakBytesLeft: number
-
-  constructor(otherSide: 'client' | 'server', leakLimitBytes = LEAK_LIMIT_BYTES) {
-    this.#otherSide = otherSide
-    this.#leakBytesLeft = leakLimitBytes
+/**
+ * Checks a connection against the revoked `serials`. Returns the reason to reject it if the other side has shown a revoked certificate,
+ * or if every path to a CA in `trusted` contains one. Otherwise returns the connection's certificates, so that the caller can check them
+ * again when the revocation list changes.
+ *
+ * `chain` is the result of `reportedChain(socket)`, which must be called before this function. `trusted` is null if the CAs are unknown.
+ */
+export function checkRevocation(
+  otherSide: 'client' | 'server',
+  socket: TLSSocket,
+  chain: readonly X509Certificate[],
+  trusted: readonly X509Certificate[] | null,
+  serials: ReadonlySet<string>,
+): string | readonly X509Certificate[] {
+  const [leaf] = chain
+  if (leaf === undefined) return 'no certificate'
+  const shown = [...chain, ...sentIssuers(socket)]
+  let rejection = revocationAmong(shown, serials)
+  if (rejection !== null || trusted === null) return rejection ?? shown
+  // Check that each issuer may issue certificates, because OpenSSL may have verified a different path than the one found here.
+  const mayIssue = (certificate: X509Certificate): boolean =>
+    trusted.some(({ raw }) => raw.equals(certificate.raw))
+      ? certificate.ca || isRoot(certificate)
+      : certificate.ca && allowsPurpose(certificate, otherSide)
+  const allows = (certificate: X509Certificate, depth: number): boolean => {
+    const found = revocationAmong([leaf, certificate], serials)
+    rejection ??= found
+    return found === null && (depth === 0 || mayIssue(certificate))
   }
+  const path = findPath(leaf, { trusted, sent: shown, nowMs: Date.now(), allows, pastAnchor: true })
+  if (path !== null) return [...shown, ...path.slice(1)]
+  return rejection ?? 'the revocation list cannot be checked: the chain has a certificate that is expired, not yet valid or not a CA'
+}
 
-  /**
-   * Checks a connection against the revoked `serials`. Returns the reason to reject it if the other side has shown a revoked certificate,
-   * or if every path to a CA in `trusted` contains one. Otherwise returns the connection's certificates, so that the caller can check them
-   * again when the revocation list changes.
-   *
-   * `chain` is the result of `reportedChain(socket)`, which must be called before this method. `trusted` is null if the CAs are unknown.
-   */
-  check(
-    socket: TLSSocket,
-    chain: readonly X509Certificate[],
-    trusted: readonly X509Certificate[] | null,
-    serials: ReadonlySet<string>,
-  ): string | readonly X509Certificate[] {
-    const [leaf] = chain
-    if (leaf === undefined) return 'no certificate'
-    const shown = [...chain]
-    // Read the sent issuers only if nothing is revoked so far. Otherwise a revoked client could use up LEAK_LIMIT_BYTES.
-    if (revocationAmong(shown, serials) === null) shown.push(...this.#sentIssuers(socket))
-    let rejection = revocationAmong(shown, serials)
-    if (rejection !== null || trusted === null) return rejection ?? shown
-    // Check that each issuer may issue certificates, because OpenSSL may have verified a different path than the one found here.
-    const mayIssue = (certificate: X509Certificate): boolean =>
-      trusted.some(({ raw }) => raw.equals(certificate.raw))
-        ? certificate.ca || isRoot(certificate)
-        : certificate.ca && allowsPurpose(certificate, this.#otherSide)
-    const allows = (certificate: X509Certificate, depth: number): boolean => {
-      const found = revocationAmong([leaf, certificate], serials)
-      rejection ??= found
-      return found === null && (depth === 0 || mayIssue(certificate))
-    }
-    const path = findPath(leaf, { trusted, sent: shown, nowMs: Date.now(), allows, pastAnchor: true })
-    if (path !== null) return [...shown, ...path.slice(1)]
-    return rejection ?? 'the revocation list cannot be checked: the chain has a certificate that is expired, not yet valid or not a CA'
-  }
-
-  /**
-   * Returns every certificate sent after the leaf. Before Node.js 26.10, reading them leaks memory, so this returns none once
-   * LEAK_LIMIT_BYTES is used up. That is safe, because `check` still requires an unrevoked path. Only two things then change:
-   * - A client with a valid path is admitted even if it also sends a revoked certificate.
-   * - A client that sends an expired issuer before the valid one is refused.
-   */
-  #sentIssuers(socket: TLSSocket): readonly X509Certificate[] {
-    if (this.#leakBytesLeft <= 0) return []
-    const issuers = new Set<X509Certificate>()
-    let next = socket.getPeerX509Certificate()?.issuerCertificate
-    for (; next !== undefined && !issuers.has(next); next = next.issuerCertificate) issuers.add(next)
-    const hasLeaked = issuers.size > 0 && socket.getPeerX509Certificate()?.issuerCertificate === undefined
-    if (hasLeaked) for (const { raw } of issuers) this.#leakBytesLeft -= raw.length
-    return [...issuers]
-  }
+/** Returns every certificate sent after the leaf. */
+function sentIssuers(socket: TLSSocket): ReadonlySet<X509Certificate> {
+  const issuers = new Set<X509Certificate>()
+  let next = socket.getPeerX509Certificate()?.issuerCertificate
+  for (; next !== undefined && !issuers.has(next); next = next.issuerCertificate) issuers.add(next)
+  return issuers
 }
 
 /**

@@ -17,7 +17,7 @@ import { TcpDialer } from '../net/tcp-dialer.js'
 import type { TlsPolicy, TlsSource } from './tls-files.js'
 import { allCertificatesIn, ClientAnchors, coversHost, overrulesForServer } from './certificate-rules.js'
 import { checkHost, secureContextOptions, type TlsOptions } from './tls-options.js'
-import { reportedChain, revocationAmong, RevocationCheck } from './peer-certificates.js'
+import { checkRevocation, reportedChain, revocationAmong } from './peer-certificates.js'
 
 /** Importing a class or a constant would load Node's TLS module into programs that never use it. */
 const nodeTls = () => process.getBuiltinModule('node:tls')
@@ -109,7 +109,6 @@ function certificateGate(
   policy = () => source.policy,
 ): Gate {
   const open = new Map<TLSSocket, readonly X509Certificate[]>()
-  const revocation = new RevocationCheck(otherSide)
   let trusted: readonly X509Certificate[] | undefined
   source.onChange?.(() => {
     trusted = undefined
@@ -123,7 +122,7 @@ function certificateGate(
     if (chain[0] === undefined) return 'no certificate'
     if (revokedSerials !== undefined) {
       const anchors = ca === undefined || !socket.authorized ? null : (trusted ??= allCertificatesIn(ca))
-      const outcome = revocation.check(socket, chain, anchors, revokedSerials)
+      const outcome = checkRevocation(otherSide, socket, chain, anchors, revokedSerials)
       if (typeof outcome === 'string') return outcome
       open.set(socket, outcome)
       socket.once('close', () => open.delete(socket))
