@@ -6,6 +6,7 @@ import { closeSync, constants, fchmodSync, fstatSync, openSync, type Stats } fro
 import { dirname, join } from 'node:path'
 import { BalsaError } from '@balsa/raft'
 import { codeOf, messageOf, shellWord } from '@balsa/util/internal'
+import { requireNodeRelease } from '../runtime/node-release.js'
 import { requireFsync } from '../runtime/permissions.js'
 import { BLOCKING_CALLS } from './file-calls.js'
 import { isClaim } from './lock-claim.js'
@@ -45,6 +46,7 @@ async function requireNoFileAbove(path: string): Promise<void> {
 
 /** Returns the directory to work in. A symbolic link is resolved once, so changing it later cannot redirect a running member. */
 export async function resolveDirectory(path: string, { create }: { readonly create: boolean }): Promise<string> {
+  requireNodeRelease()
   requireFsync()
   const found = await fs.lstat(path).catch((cause: unknown) => {
     if (codeOf(cause) === 'ENOENT') return null
