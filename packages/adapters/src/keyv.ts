@@ -48,8 +48,9 @@ export class KeyvBalsa extends EventEmitter {
   /**
    * Tracks the steps by which a Keyv instance attaches, within one synchronous run. Keyv 6 reads `capabilities` and subscribes to `error`.
    * Keyv 5 subscribes, sets `namespace` and reads `opts`. An application's own listener matches neither sequence.
+   * `inspector` is the class whose constructor last looked for the adapter's methods. When Keyv 6 subscribes, that is its bridge.
    */
-  #attaching: { step: 'probed' | 'subscribed' | 'named'; readonly namespace: string | undefined } | null = null
+  #attaching: { step: 'probed' | 'subscribed' | 'named'; readonly namespace: string | undefined; inspector: string | null } | null = null
   /** The namespaces of the Keyv 5 instances that share this adapter. Empty unless there are several. */
   readonly #shared = new Set<string>()
   /** The name of Keyv 6's bridge class, a wrapper through which every instance except the first calls the adapter. */
@@ -61,7 +62,7 @@ export class KeyvBalsa extends EventEmitter {
     this.#calls = new AdapterCalls(whenOpenIn('KeyvBalsa', store, options.prefix ?? 'keyv/'))
     this.on('newListener', (event) => {
       if (event !== 'error') return
-      if (this.#attaching?.step === 'probed') this.#attachKeyv6()
+      if (this.#attaching?.step === 'probed') this.#attachKeyv6(this.#attaching.inspector)
       else this.#recordAttachStep('subscribed')
     })
   }
@@ -93,7 +94,7 @@ export class KeyvBalsa extends EventEmitter {
   }
 
   #recordAttachStep(step: 'probed' | 'subscribed'): void {
-    this.#attaching = { step, namespace: this.#namespace }
+    this.#attaching = { step, namespace: this.#namespace, inspector: null }
     void Promise.resolve().then(() => (this.#attaching = null))
   }
 
@@ -111,9 +112,9 @@ export class KeyvBalsa extends EventEmitter {
     this.#major = 5
   }
 
-  #attachKeyv6(): void {
+  #attachKeyv6(bridge: string | null): void {
     this.#attaching = null
-    if (this.#major === 6) this.#bridge ??= classUnderConstruction()
+    this.#bridge ??= bridge
     if (this.#major !== null) return
     this.#major = 6
     const methods = {
@@ -134,7 +135,11 @@ export class KeyvBalsa extends EventEmitter {
     for (const [name, method] of Object.entries(methods))
       Object.defineProperty(this, name, {
         configurable: true,
-        get: () => (this.#attaching?.step === 'probed' ? undefined : method),
+        get: () => {
+          if (this.#attaching?.step !== 'probed') return method
+          this.#attaching.inspector = classUnderConstruction()
+          return undefined
+        },
         set: (value: unknown) => {
           Object.defineProperty(this, name, { value, writable: true })
         },
