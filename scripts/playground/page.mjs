@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
+import { minifySync } from 'rolldown/utils'
 import { mutantOf, patchedFiles } from '../../tests/mutants/catalogue.mjs'
 import { root } from '../processes.mjs'
 import { rangeOf } from './references.mjs'
@@ -14,6 +15,14 @@ const SOURCE = 'packages/playground/src'
 const CACHE = join(root, 'packages/playground/dist')
 /** The worker's output options. They keep names, so that a mutant's build differs only where it is patched. */
 const WORKER = /** @type {const} */ ({ format: 'iife', minify: { compress: true, mangle: false } })
+/** Shortens local names one module at a time, so that a mutant renames nothing outside its module. @type {import('rolldown').Plugin} */
+const SHORT_LOCAL_NAMES = {
+  name: 'short-local-names',
+  transform: {
+    filter: { id: /\.js$/ },
+    handler: (code, id) => minifySync(id, code, { module: true, compress: false, mangle: { toplevel: false } }).code,
+  },
+}
 
 /** Reads a file with LF line ends, because browsers normalize an inline element before its CSP hash check. @param {string} path */
 const read = (path) => readFileSync(join(root, path), 'utf8').replaceAll('\r\n', '\n')
@@ -28,8 +37,10 @@ async function bundle(entry, options, patched = new Map()) {
     platform: 'browser',
     resolve: { extensionAlias: { '.js': ['.js', '.ts'] } },
     transform: { target: 'es2022' },
-    plugins:
-      patched.size === 0 ? [] : [{ name: 'mutant', load: { filter: { id: names }, handler: (id) => patched.get(pathToFileURL(id).href) } }],
+    plugins: [
+      patched.size > 0 && { name: 'mutant', load: { filter: { id: names }, handler: (id) => patched.get(pathToFileURL(id).href) } },
+      SHORT_LOCAL_NAMES,
+    ],
   })
   const { output } = await build.generate({ codeSplitting: false, comments: false, ...options })
   await build.close()
