@@ -5,27 +5,28 @@ import { heapFlags } from './heap.js'
 const KEEPING = ['--no-memory-reducer', '--no-flush-bytecode']
 
 it('raises the heap growth limit, unless the command line sets it', () => {
-  expect(heapFlags([], 8, 11)).toEqual(['--heap-growing-percent=400', ...KEEPING])
-  expect(heapFlags(['--max-old-space-size=100', '--trace-gc'], 8, 11)).toEqual(['--heap-growing-percent=400', ...KEEPING])
-  expect(heapFlags(['--trace-gc', '--heap-growing-percent=50'], 8, 11)).toEqual(KEEPING)
-  expect(heapFlags(['--heap_growing_percent=50'], 8, 11)).toEqual(KEEPING)
+  expect(heapFlags([], 8, 15)).toEqual(['--heap-growing-percent=400', ...KEEPING])
+  expect(heapFlags(['--max-old-space-size=100', '--trace-gc'], 8, 15)).toEqual(['--heap-growing-percent=400', ...KEEPING])
+  expect(heapFlags(['--trace-gc', '--heap-growing-percent=50'], 8, 15)).toEqual(KEEPING)
+  expect(heapFlags(['--heap_growing_percent=50'], 8, 15)).toEqual(KEEPING)
 })
 
 it('disables parallel scavenging on few cores, unless the command line sets it', () => {
-  expect(heapFlags([], 2, 11)).toEqual(['--heap-growing-percent=400', '--no-parallel-scavenge', ...KEEPING])
+  expect(heapFlags([], 2, 15)).toEqual(['--heap-growing-percent=400', '--no-parallel-scavenge', ...KEEPING])
   for (const chosen of ['--parallel-scavenge', '--no-parallel-scavenge', '--noparallel_scavenge', '--no_parallel_scavenge'])
-    expect(heapFlags([chosen], 1, 11), chosen).toEqual(['--heap-growing-percent=400', ...KEEPING])
+    expect(heapFlags([chosen], 1, 15), chosen).toEqual(['--heap-growing-percent=400', ...KEEPING])
 })
 
 it('disables the memory reducer and bytecode flushing, unless the command line sets them', () => {
-  expect(heapFlags(['--memory-reducer', '--flush_bytecode'], 8, 11)).toEqual(['--heap-growing-percent=400'])
+  expect(heapFlags(['--memory-reducer', '--flush_bytecode'], 8, 15)).toEqual(['--heap-growing-percent=400'])
 })
 
-it('tunes scavenges and the optimizer only in V8 13, unless the command line does', () => {
-  const [scavenge, optimizer] = ['--scavenger-max-new-space-capacity-mb=4', '--invocation-count-for-turbofan=1500']
-  expect(heapFlags([], 8, 13)).toEqual(expect.arrayContaining([scavenge, optimizer]))
-  expect(heapFlags([], 8, 14)).toEqual(['--heap-growing-percent=400', ...KEEPING])
-  expect(heapFlags(['--scavenger-max-new-space-capacity-mb=16'], 8, 13)).not.toContain(scavenge)
+it('tunes the collection of buffers and the optimizer only in V8 14, unless the command line does', () => {
+  const [buffers, optimizer] = ['--external-memory-accounted-in-global-limit', '--invocation-count-for-turbofan=1500']
+  expect(heapFlags([], 8, 14)).toEqual(expect.arrayContaining([buffers, optimizer]))
+  expect(heapFlags([], 8, 15)).toEqual(['--heap-growing-percent=400', ...KEEPING])
+  expect(heapFlags(['--no-external-memory-accounted-in-global-limit'], 8, 14)).not.toContain(buffers)
+  expect(heapFlags(['--invocation-count-for-turbofan=9'], 8, 14)).not.toContain(optimizer)
 })
 
 it('sets only flags that this release of Node.js knows, with which scavenges free most dead buffers', () => {
@@ -45,6 +46,6 @@ it('sets only flags that this release of Node.js knows, with which scavenges fre
   const { stdout, stderr } = spawnSync(process.execPath, ['-e', program], { encoding: 'utf8' })
   expect(stderr).toBe('')
   const count = (type: string): number => stdout.split(type).length - 1
-  // Later releases have no flag for it.
-  if (v8Major <= 13) expect(count('Scavenge')).toBeGreaterThan(2 * count('MarkSweepCompact'))
+  // Later releases get no flag for it.
+  if (v8Major === 14) expect(count('Scavenge')).toBeGreaterThan(2 * count('MarkSweepCompact'))
 })

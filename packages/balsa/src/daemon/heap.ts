@@ -30,16 +30,15 @@ const DISABLED_FLAGS = ['--memory-reducer', '--flush-bytecode']
  */
 const FREED_CHUNK_BYTES: number = 31 * 1024 * 1024
 
-/** Flags for V8 13 (Node.js 24). Other releases lack some of them, and would print an error. */
-const V8_13_FLAGS = {
-  // V8 scavenges for the sake of dead buffers only once they exceed four times this many MiB. The default is so high that a full
-  // collection, which 64 MiB of buffers trigger, comes first. The young generation keeps its size, because the heap is already configured.
-  '--scavenger-max-new-space-capacity-mb': 4,
+/** Flags for V8 14 (Node.js 26). A later release may lack some of them, and would print an error. */
+const V8_14_FLAGS = [
+  // Otherwise every 64 MiB of new buffers trigger a full collection, although a scavenge would free the dead ones.
+  '--external-memory-accounted-in-global-limit',
   // Optimize sooner. Most functions run once for a request, so at moderate rates they would stay slow for a long time.
   // Maglev's own threshold keeps its default: a lower one leaves more memory in the malloc arenas of V8's compiler threads.
-  '--minimum-invocations-after-ic-update': 100,
-  '--invocation-count-for-turbofan': 1500,
-}
+  '--minimum-invocations-after-ic-update=100',
+  '--invocation-count-for-turbofan=1500',
+]
 
 /** The V8 flags to set, leaving out those that the command line already sets. */
 export function heapFlags(execArgv: readonly string[], cores: number, v8Major: number): readonly string[] {
@@ -48,7 +47,7 @@ export function heapFlags(execArgv: readonly string[], cores: number, v8Major: n
   const flags: string[] = []
   if (isFree(GROWING)) flags.push(`${GROWING}=${GROWTH_PERCENT}`)
   if (cores <= FEW_CORES && isFree(PARALLEL)) flags.push('--no-parallel-scavenge')
-  if (v8Major === 13) for (const [flag, value] of Object.entries(V8_13_FLAGS)) if (isFree(flag)) flags.push(`${flag}=${value}`)
+  if (v8Major === 14) flags.push(...V8_14_FLAGS.filter((flag) => isFree(flag.replace(/=.*/, ''))))
   return [...flags, ...DISABLED_FLAGS.filter(isFree).map((flag) => flag.replace('--', '--no-'))]
 }
 
