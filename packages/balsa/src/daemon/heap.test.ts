@@ -34,6 +34,8 @@ it('sets only flags that this release of Node.js knows, with which scavenges fre
   const flags = heapFlags([], 1, v8Major)
   const program = `
     for (const flag of ${JSON.stringify(flags)}) v8.setFlagsFromString(flag)
+    // V8's limit for buffers grows with the live heap, so hold about as much as a member does.
+    globalThis.live = Array.from({ length: 600_000 }, (_, at) => ({ at }))
     const profiler = new v8.GCProfiler()
     profiler.start()
     let left = 5000
