@@ -95,16 +95,16 @@ describe('calls', () => {
 
   it('never shrinks a group to one copy, or by a member that is being moved', async () => {
     const { hosts, a } = await withGroup('abcde')
-    const codeOf = (name: string, from: string, to: string) =>
+    const tryMove = (name: string, from: string, to: string) =>
       hosts.run(a.groups.move(name, { from, to, untilMs: hosts.clock.now() + 5000 })).then(ignore, ({ code }: { code: string }) => code)
     await hosts.run(a.groups.create('two', { ...hosts.limit, hosts: ['a', 'b'] }))
     await hosts.run(a.groups.create('four', { ...hosts.limit, hosts: [...ABC, 'd'] }))
     hosts.host('e').crash()
     expect({
-      ofTwo: await codeOf('two', 'b', 'a'),
-      pending: await codeOf('four', 'd', 'e'),
-      fromMoved: await codeOf('four', 'd', 'a'),
-      ontoMoved: await codeOf('four', 'c', 'd'),
+      ofTwo: await tryMove('two', 'b', 'a'),
+      pending: await tryMove('four', 'd', 'e'),
+      fromMoved: await tryMove('four', 'd', 'a'),
+      ontoMoved: await tryMove('four', 'c', 'd'),
     }).toEqual({ ofTwo: 'MEMBER_EXISTS', pending: 'OUTCOME_UNKNOWN', fromMoved: 'MEMBER_EXISTS', ontoMoved: 'MEMBER_EXISTS' })
   })
 
