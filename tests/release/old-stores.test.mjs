@@ -15,7 +15,9 @@ import { isBefore } from './released-build.mjs'
 import { currentAdapters, LIMITED_APPLICATIONS, requestOnce, SESSION_APPLICATIONS } from './web-applications.mjs'
 
 const PATIENT = { timeoutMs: 120_000, intervalMs: 100 }
-const open = (directory, name) => openStore({ dataDir: join(directory, name), deadlineMs: 60_000 })
+/** The fixtures' history is over a day old, so by default it would be compacted while the tests read it. */
+const autoCompaction = { mode: 'revision', retention: 1_000_000 }
+const open = (directory, name) => openStore({ dataDir: join(directory, name), deadlineMs: 60_000, autoCompaction })
 
 async function useCountersAndKeyv(store) {
   const { remainingMs } = await store.getWithTtl('lasting')

@@ -8,7 +8,7 @@ export const host = [
   {
     key: 'Z1',
     title: 'only the chain that Node.js reports is checked against the revocation list',
-    patches: [['host/tls/peer-certificates', 'shown.push(...this.#sentIssuers(socket))', 'shown.push()']],
+    patches: [['host/tls/peer-certificates', '[...chain, ...sentIssuers(socket)]', '[...chain]']],
     tests: CERTIFICATES,
   },
   {

@@ -57,7 +57,7 @@ export const sessions = [
   {
     key: 'SA9',
     title: 'a late error loses a held response that has no body',
-    patches: [['adapters/held-output', 'this.#output.writableCorked === 0', 'false']],
+    patches: [['adapters/held-output', '!isCorked &&', 'false &&']],
     tests: HELD,
   },
   {
