@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { openStore, testStore } from 'balsa'
+import { freePorts } from 'test-ports'
 import { describe, expect, it } from 'vitest'
 import { run as balsactl } from '../../packages/cli/src/cli.test-support.js'
 import { nodeSite } from './sites.js'
@@ -30,18 +31,52 @@ describe('a restore', () => {
     await expect(events.next()).rejects.toMatchObject({ code: 'COMPACTED' })
   })
 
-  it('says that its jump does not cover an earlier restore', async () => {
-    const { path } = await backedUp()
-    const { out } = await balsactl(['snapshot', 'restore', path('backup'), '--data-dir', path('new')])
-    expect(out).toContain('as after an earlier restore, restore again with a larger --bump-revision')
+  /** Opens the directories as one cluster, and returns the fencing tokens of a lock that each member takes in turn. */
+  async function tokensOf(dataDirs: Record<string, string>, members?: Record<string, string>): Promise<number[]> {
+    const opening = Object.entries(dataDirs).map(([id, dataDir]) => openStore({ dataDir, ...(members && { id, members }) }))
+    await using stack = new AsyncDisposableStack()
+    const stores = (await Promise.all(opening)).map((store) => stack.use(store))
+    const tokens = []
+    for (const store of stores) {
+      await using lock = await store.lock('work')
+      tokens.push(lock.fencingToken)
+      expect((await store.get('k'))?.text()).toBe('saved')
+    }
+    return tokens
+  }
+
+  it('repeats no fencing token if one backup is restored again and again, as one member or as three', async () => {
+    const { path, lost, restore } = await backedUp()
+    const tokens = [lost.revision]
+    for (const [round, names] of [['a'], ['a', 'b', 'c'], ['a', 'b', 'c'], ['a']].entries()) {
+      const ports = await freePorts(names.length)
+      const members = names.length === 1 ? undefined : Object.fromEntries(names.map((name, at) => [name, `127.0.0.1:${ports[at]}`]))
+      const cluster = Object.entries(members ?? {}).map(([name, address]) => `${name}=http://${address}`)
+      for (const name of names)
+        await restore(`${name}${round}`, ...(members ? [`--name=${name}`, `--initial-cluster=${cluster.join()}`] : []))
+      tokens.push(...(await tokensOf(Object.fromEntries(names.map((name) => [name, path(`${name}${round}`)])), members)))
+    }
+    expect(tokens).toHaveLength(9)
+    expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => a - b))
   })
 
-  it('gives every member the same revision', async () => {
-    const { saved, restore } = await backedUp()
-    for (const name of ['a', 'b']) {
-      const { out } = await restore(name, `--name=${name}`, '--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2')
-      expect(JSON.parse(out)).toMatchObject({ startRevision: saved.revision + 1e9 })
-    }
+  it('repeats no fencing token if an old directory is recovered after it', async () => {
+    const { path, restore } = await backedUp()
+    await restore('stale', '--bump-revision=0')
+    await tokensOf({ a: path('stale') })
+    await restore('new')
+    const [restored = 0] = await tokensOf({ a: path('new') })
+    const recover = (...flags: string[]) => balsactl(['recover', '--data-dir', path('stale'), '--force', '-o', 'json', ...flags])
+    expect(await recover('--yes', JSON.parse((await recover()).out).clusterId)).toMatchObject({ code: 0 })
+    expect((await tokensOf({ a: path('stale') }))[0]).toBeGreaterThan(restored)
+  })
+
+  it('adds exactly what --bump-revision says, and warns that an earlier restore may have used that', async () => {
+    const { path, saved } = await backedUp()
+    const { out } = await balsactl(['snapshot', 'restore', path('backup'), '--data-dir', path('new'), '--bump-revision=1000'])
+    expect(out).toContain('as after an earlier restore, restore again with a larger --bump-revision')
+    await using store = await openStore({ dataDir: path('new') })
+    expect((await store.put('k', 'new')).revision).toBe(saved.revision + 1001)
   })
 
   it('keeps the revision and the history with --bump-revision 0', async () => {
@@ -57,7 +92,7 @@ it('the plan of recover says that the history will be compacted, unless --bump-r
   const { path } = await nodeSite('openStore')
   await (await openStore({ dataDir: path('data') })).close()
   const plan = (...flags: string[]) => balsactl(['recover', '--data-dir', path('data'), '--force', '--dry-run', ...flags])
-  expect((await plan()).out).toContain('The revision rises by 1000000000, and all older revisions are compacted.')
+  expect((await plan()).out).toMatch(/The revision rises to at least \d+, and all older revisions are compacted/)
   expect(await plan('--bump-revision=0')).toMatchObject({ code: 0, out: expect.not.stringContaining('compacted') })
 })
 

@@ -182,7 +182,7 @@ function addRecovery(program: Command, io: Io, choose: Choose): void {
     .option('--yes <cluster>', "skip the prompt; takes the old cluster's ID, as the plan shows it")
     .option('--accept-rollback', 'keep the cluster and its members, after restoring all of them from volume snapshots')
     .option('--force', 'proceed even if a quorum survives, or from a learner')
-    .option('--bump-revision <n>', 'add n to the revision and compact; n must exceed the lost revisions (default: 1000000000)')
+    .option('--bump-revision <n>', 'add n to the revision and compact; n must exceed the lost revisions (default: by the clock)')
     .option('--mark-compacted', 'compact even with --bump-revision 0')
     .action(choose('recover', async (flags) => (await import('./commands/recover.js')).recover(flags, io)))
 }
@@ -218,7 +218,7 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
     .option('--initial-cluster <name=url,...>', 'all members of the new cluster, as for balsad (default: only this one)')
     .option('--initial-cluster-token <token>', 'must match on all members (default: derived from the backup)')
     .option('--initial-advertise-peer-urls <url>', "this member's peer URL (default: from --initial-cluster)")
-    .option('--bump-revision <n>', 'add n to the revision and compact; n must exceed the lost revisions (default: 1000000000)')
+    .option('--bump-revision <n>', 'add n to the revision and compact; n must exceed the lost revisions (default: by the clock)')
     .option('--mark-compacted', 'compact even with --bump-revision 0')
     .option('--max-cluster-version <n>', 'start at this cluster version (default: the highest)')
     .option('--skip-hash-check', 'accept an etcd database file whose checksum is missing or wrong')

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { bumpCommands, readBump } from './revision-bump.js'
+import { bumpCommands, readBump, restoreBump } from './revision-bump.js'
 
 it.each(['-1', '1e9', '', String(2 ** 52)])('rejects the --bump-revision value %j', (bumpRevision) => {
   expect(() => readBump({ bumpRevision }, true)).toThrow('--bump-revision must be')
@@ -8,4 +8,14 @@ it.each(['-1', '1e9', '', String(2 ** 52)])('rejects the --bump-revision value %
 it('appends nothing to the log of a custom state machine', () => {
   expect(bumpCommands({}, import.meta.dirname)).toEqual([])
   expect(() => bumpCommands({ bumpRevision: '5' }, import.meta.dirname)).toThrow('has no revisions')
+})
+
+it('gives several members a jump that depends on no clock, and a fixed one if their version has no other', () => {
+  const bumpAt = (clusterVersion: number) => restoreBump(readBump({}, true), { revision: 5, members: 3, clusterVersion })
+  expect(bumpAt(8)).toEqual({ bumpRevision: 1e7, markCompacted: true, awaitsClockRevision: true, isFixed: false })
+  expect(bumpAt(7)).toEqual({ bumpRevision: 1e9, markCompacted: true, awaitsClockRevision: false, isFixed: true })
+})
+
+it('raises a revision that is ahead of the clock', () => {
+  expect(restoreBump(readBump({}, true), { revision: 2 ** 50, members: 1, clusterVersion: 8 }).bumpRevision).toBe(1e7)
 })

@@ -1,7 +1,8 @@
 import { SeededRandom } from '@balsa/raft'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { MAX_CLUSTER_VERSION } from '../model/cluster-version.js'
 import { PLAIN_RANGE } from '../model/key-range.js'
+import { clockRevisionAt } from './clock-revision.js'
 import { DrivenMachine, epoch, machineAfter, put } from './driven-machine.test-support.js'
 import { type RebaseOptions, rebaseSnapshot, recoveryCommands } from './rebase.js'
 
@@ -41,4 +42,34 @@ it('starts a restored cluster at the latest version unless one is given, identic
   expect((await restored(old, { clusterVersion: 1 })).clusterVersion).toBe(1)
   await expect(restored(a, { clusterVersion: 1 })).rejects.toMatchObject({ code: 'NEWER_VERSION' })
   await expect(restored(a, { bumpRevision: 2 ** 52 })).rejects.toThrow('cannot bump')
+})
+
+describe('a restored state that awaits the revision of a clock', () => {
+  const awaiting = () => restored(machineAfter(epoch(5), put('a')), { bumpRevision: 1000, markCompacted: true, awaitsClockRevision: true })
+  const stateOf = ({ revision, history }: DrivenMachine) => ({ revision, compactedRevision: history.compactedRevision })
+
+  it('takes it once, also after a snapshot and an epoch without one', async () => {
+    const machine = await (await awaiting()).copy()
+    machine.run(epoch(6), epoch(7, { clockRevision: 5e12 }), put('b'))
+    expect(stateOf(machine)).toEqual({ revision: 5e12 + 1, compactedRevision: 5e12 })
+    const copy = await machine.copy()
+    copy.run(epoch(8, { clockRevision: 6e12 }))
+    expect(stateOf(copy)).toEqual(stateOf(machine))
+  })
+
+  it('never lowers its revision', async () => {
+    const machine = await awaiting()
+    machine.run(epoch(6, { clockRevision: 10 }))
+    expect(stateOf(machine)).toEqual({ revision: 1002, compactedRevision: 1002 })
+  })
+
+  it('no longer awaits it if it is restored again without a jump', async () => {
+    expect((await restored(await awaiting(), {})).history.awaitsClockRevision).toBe(false)
+  })
+})
+
+it('takes 100,000 revisions from each second since 2026, and stays within bounds on a clock that is far off', () => {
+  expect(clockRevisionAt(Date.UTC(2026, 0, 2))).toBe(86_400 * 100_000)
+  expect(clockRevisionAt(0)).toBe(1e9)
+  expect(clockRevisionAt(Date.UTC(9999, 0))).toBe(2 ** 52)
 })

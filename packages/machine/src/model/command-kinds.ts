@@ -33,6 +33,7 @@ export const Wrapper = { user: 17, dependent: 25 } as const
 interface Variants {
   readonly expiringPut: CommandOf<'put'>
   readonly windowIncrement: CommandOf<'increment'>
+  readonly restoredEpoch: CommandOf<'epoch'>
 }
 
 type CommandOf<Type extends Command['type']> = Command & { readonly type: Type }
@@ -180,19 +181,8 @@ const KINDS: Kinds = {
     number: 18,
     version: RULE_VERSIONS.epochs,
     isStamped: false,
-    write(writer, { clusterVersion, id, maxHistoryBytes, restarted }) {
-      writer.varint(clusterVersion)
-      writer.varint(id)
-      writer.varint(maxHistoryBytes)
-      writer.boolean(restarted)
-    },
-    read: (reader) => ({
-      type: 'epoch',
-      clusterVersion: reader.varint('clusterVersion'),
-      id: reader.varint('id'),
-      maxHistoryBytes: reader.varint('maxHistoryBytes'),
-      restarted: reader.boolean('restarted'),
-    }),
+    write: writeEpoch,
+    read: readEpoch,
   },
   increment: {
     number: 19,
@@ -347,6 +337,16 @@ const KINDS: Kinds = {
       leases: readLeases(reader, () => ({ lease: readLease(reader), renewedAtMs: reader.varint('renewedAtMs') })),
     }),
   },
+  restoredEpoch: {
+    number: 32,
+    version: RULE_VERSIONS.clockRevisions,
+    isStamped: false,
+    write(writer, command) {
+      writeEpoch(writer, command)
+      writer.varint(command.clockRevision ?? 0)
+    },
+    read: (reader) => ({ ...readEpoch(reader), clockRevision: reader.varint('clockRevision') }),
+  },
 }
 
 function readLeases<Item>(reader: ByteReader, readItem: () => Item): Item[] {
@@ -357,6 +357,7 @@ function readLeases<Item>(reader: ByteReader, readItem: () => Item): Item[] {
 
 export function kindOf(command: Command): CommandKind {
   if (command.type === 'put') return command.ttlMs === undefined ? KINDS.put : KINDS.expiringPut
+  if (command.type === 'epoch') return command.clockRevision === undefined ? KINDS.epoch : KINDS.restoredEpoch
   return command.type === 'increment' && command.isWindow === true ? KINDS.windowIncrement : KINDS[command.type]
 }
 
@@ -368,6 +369,23 @@ export const kindNumbered = (number: number): CommandKind | undefined => BY_NUMB
 function writeKeyAndValue(writer: ByteWriter, { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array }): void {
   writer.bytes(key)
   writer.bytes(value)
+}
+
+function writeEpoch(writer: ByteWriter, { clusterVersion, id, maxHistoryBytes, restarted }: CommandOf<'epoch'>): void {
+  writer.varint(clusterVersion)
+  writer.varint(id)
+  writer.varint(maxHistoryBytes)
+  writer.boolean(restarted)
+}
+
+function readEpoch(reader: ByteReader): CommandOf<'epoch'> {
+  return {
+    type: 'epoch',
+    clusterVersion: reader.varint('clusterVersion'),
+    id: reader.varint('id'),
+    maxHistoryBytes: reader.varint('maxHistoryBytes'),
+    restarted: reader.boolean('restarted'),
+  }
 }
 
 function writeIncrement(writer: ByteWriter, { key, by, ttlMs }: CommandOf<'increment'>): void {

@@ -104,7 +104,10 @@ const FIELDS: FieldsOf<Command> = {
   space: fc.record({ full: fc.boolean() }),
   alarm: fc.record({ raise: fc.boolean(), alarm: fc.record({ kind: fc.constantFrom('noSpace', 'corrupt', 'full'), member: lease }) }),
   auth: fc.record({ change: fc.oneof(...authChanges) }),
-  epoch: fc.record({ clusterVersion: natural, id: natural, maxHistoryBytes: natural, restarted: fc.boolean() }),
+  epoch: fc.record(
+    { clusterVersion: natural, id: natural, maxHistoryBytes: natural, restarted: fc.boolean(), clockRevision: natural },
+    { requiredKeys: ['clusterVersion', 'id', 'maxHistoryBytes', 'restarted'] },
+  ),
   clock: fc.record({ term: natural, wallMs: natural }),
   wallClock: fc.record({ term: natural, offsetMs: fc.maxSafeInteger() }),
   leaseRenewals: fc.record({ leases: fc.array(lease) }),

@@ -4,7 +4,7 @@
  *     varint version | varint maxHistoryBytes | varint restartedAtMs + 1 (0 = never) | varint epochs |
  *     per epoch, oldest first: varint number | varint id | varint term | varint revision |
  *     from cluster version 6: the age of the revisions (revision-ages.ts) |
- *     from cluster version 8: u8 present | [the clock of expiring keys (key-clock.ts)] |
+ *     from cluster version 8: u8 flags (1 = has a clock, 2 = awaitsClockRevision) | [the clock of expiring keys (key-clock.ts)] |
  *     after the first `clock` command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
  */
 import { BalsaError } from '@balsa/raft'
@@ -43,6 +43,8 @@ export interface ClusterState {
   readonly oldClock?: DowntimeClock
   /** When the revisions were written. No command's result depends on it. Before cluster version 6 each member has its own, in memory. */
   readonly ages?: readonly AgeSpan[]
+  /** Whether the cluster has been restored, and its first leader has yet to raise the revision (clock-revision.ts). */
+  readonly awaitsClockRevision?: boolean
 }
 
 /** The time that cluster time has missed, which counts toward the age of the history. */
@@ -93,6 +95,7 @@ export const INITIAL_CLUSTER: ClusterState = {
 const MAX_EPOCHS = 512
 /** This key must sort before the other keys of `meta`, because a replacement writes it first and needs ascending order. */
 const CLUSTER_KEY = 'cluster'
+const Flag = { hasKeyClock: 1, awaitsClockRevision: 2 } as const
 
 export function withEpoch(cluster: ClusterState, epoch: Omit<Epoch, 'number'>): ClusterState {
   const number = (cluster.epochs.at(-1)?.number ?? 0) + 1
@@ -118,12 +121,14 @@ export function encodeCluster({
   keyClock,
   oldClock,
   ages = [],
+  awaitsClockRevision = false,
 }: ClusterState): Uint8Array {
   const writer = new ByteWriter(256)
   for (const field of [version, maxHistoryBytes, (restartedAtMs ?? -1) + 1, epochs.length]) writer.varint(field)
   for (const { number, id, term, revision } of epochs) for (const field of [number, id, term, revision]) writer.varint(field)
   if (hasRule(version, 'revisionAges')) writeAgeSpans(writer, ages)
-  if (hasRule(version, 'wallDeadlines')) writer.boolean(keyClock !== undefined)
+  const flags = (keyClock === undefined ? 0 : Flag.hasKeyClock) | (awaitsClockRevision ? Flag.awaitsClockRevision : 0)
+  if (hasRule(version, 'wallDeadlines')) writer.u8(flags)
   if (keyClock !== undefined) writeKeyClock(writer, keyClock)
   if (oldClock !== undefined) writeDowntimeClock(writer, oldClock)
   return writer.take()
@@ -143,7 +148,9 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
     revision: reader.varint('revision'),
   }))
   const ages = hasRule(version, 'revisionAges') ? readAgeSpans(reader) : []
-  const clock = hasRule(version, 'wallDeadlines') && reader.boolean('has clock') ? { keyClock: readKeyClock(reader) } : {}
+  const flags = hasRule(version, 'wallDeadlines') ? reader.u8('flags') : 0
+  if (flags > (Flag.hasKeyClock | Flag.awaitsClockRevision)) reader.fail('flags', `${flags} has an unknown flag`)
+  const clock = (flags & Flag.hasKeyClock) === 0 ? {} : { keyClock: readKeyClock(reader) }
   const oldClock = reader.remaining > 0 ? { oldClock: readDowntimeClock(reader) } : {}
   reader.end()
   return {
@@ -152,6 +159,7 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
     restartedAtMs: restarted === 0 ? null : restarted - 1,
     epochs,
     ...(ages.length > 0 && { ages }),
+    ...((flags & Flag.awaitsClockRevision) !== 0 && { awaitsClockRevision: true }),
     ...clock,
     ...oldClock,
   }

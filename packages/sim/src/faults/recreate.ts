@@ -39,7 +39,7 @@ async function backUp(world: World, { serving }: KvMembers): Promise<Image> {
   async function* backup(): AsyncGenerator<Uint8Array> {
     yield* saved
   }
-  const bump = world.random.bool() ? { bumpRevision: 1000, markCompacted: true } : {}
+  const bump = world.random.bool() ? { bumpRevision: 1000, markCompacted: true, awaitsClockRevision: true } : {}
   return ({ id, disk, diskHooks, random }) =>
     foundFromState({
       ...world.options.storage,
