@@ -1,13 +1,14 @@
 // oxlint-disable typescript/no-misused-promises -- express-session passes a callback, and the promise then never rejects.
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import type { KeyValue, Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
 import { type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'
-import { findRequest, holdResponse, holdResponses, type IfFailed } from './held-responses.js'
+import { holdResponse, holdResponses, type IfFailed } from './held-responses.js'
 import { takeEndCall, watchEnd } from './session-caller.js'
 import { expiryOf } from './session-json.js'
+import { hasSession, requestsWith, SessionReaders, type SessionRequest } from './session-readers.js'
 import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
 
 export type { SessionStoreOptions } from './sessions.js'
@@ -20,16 +21,8 @@ export interface ExpressSessionStoreOptions extends SessionStoreOptions {
 
 const FORMAT = { adapter: 'ExpressSessionStore', checksStoredExpiry: false, stringify: JSON.stringify }
 const ALL = { prefix: '' }
-const COPY_WARNING =
-  'ExpressSessionStore: a request has saved a copy of its session, which counts as a new session and can undo a logout. ' +
-  'A wrapper of the store must pass on the session objects themselves, and forward createSession.'
 
 const requestOf = (session: SessionData): IncomingMessage | undefined => (session as { req?: IncomingMessage } | undefined)?.req
-
-const hasSession =
-  (id: string) =>
-  ({ req }: ServerResponse): boolean =>
-    (req as { sessionID?: string }).sessionID === id
 
 /**
  * A store for express-session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
@@ -38,7 +31,7 @@ const hasSession =
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
   readonly #disablesTouch: boolean
-  #hasWarnedOfCopy = false
+  readonly #readers = new SessionReaders()
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
     super()
@@ -49,12 +42,19 @@ export class ExpressSessionStore extends Store {
 
   /** Reads a session, or null if it does not exist. */
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null | undefined> {
-    return settle(this.#sessions.get<SessionData>(id), callback)
+    const reading = this.#sessions.get<SessionData>(id)
+    if (callback === undefined)
+      return reading.then((stored) => {
+        if (stored !== null) this.#readers.record(id)
+        return stored
+      })
+    return settle(reading, (error, stored) => (stored ? this.#readers.deliver(id, () => callback(null, stored)) : callback(error, stored)))
   }
 
   /** Called by express-session with the result of `get`. */
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
     watchEnd(request)
+    this.#readers.claim(request)
     const session = super.createSession(request, stored)
     // oxlint-disable-next-line typescript/no-deprecated -- only setting `expires` is deprecated.
     this.#sessions.link(session, stored, session.cookie.expires)
@@ -63,11 +63,13 @@ export class ExpressSessionStore extends Store {
 
   /** Stores a session, unless it has ended since it was read. The library's own save of an unchanged session only renews it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    this.#warnIfCopy(id, session)
+    const savers = this.#saversOf(id, session)
+    const hasBeenStored = this.#readers.haveRead(id, savers)
     const isOfLibrary = takeEndCall(requestOf(session))
     let ifFailed: IfFailed = 'send'
     const onChange = (): void => void (ifFailed = 'replace')
-    const write = this.#sessions.save(id, session, { isOfLibrary: () => isOfLibrary, onChange }).then(() => undefined)
+    const saving = this.#sessions.save(id, session, { isOfLibrary: () => isOfLibrary, onChange, hasBeenStored })
+    const write = saving.then(() => this.#readers.record(id, savers))
     holdResponse(requestOf(session), write, ifFailed)
     return this.#sessions.settleWrite(write, callback)
   }
@@ -82,6 +84,7 @@ export class ExpressSessionStore extends Store {
 
   /** Deletes a session. */
   destroy(id: string, callback?: Callback): Promise<void> {
+    this.#readers.recordDestroyed(id)
     const write = this.#sessions.destroy(id)
     holdResponses(hasSession(id), write, 'replace')
     return this.#sessions.settleWrite(write, callback)
@@ -121,13 +124,11 @@ export class ExpressSessionStore extends Store {
     return this.#sessions.settleWrite(write, callback)
   }
 
-  /** A new session has an id that its request did not bring. That is too weak a sign to drop the save, because `genid` may repeat an id. */
-  #warnIfCopy(id: string, session: SessionData): void {
-    if (this.#hasWarnedOfCopy || this.#sessions.knows(session)) return
-    const request = requestOf(session) ?? findRequest(hasSession(id))
-    if (request?.headers?.cookie?.includes(`=s%3A${id}.`) !== true) return
-    this.#hasWarnedOfCopy = true
-    process.emitWarning(COPY_WARNING, 'BalsaWarning')
+  /** The requests that may be saving an object that this store has neither read nor written: a new session, or a wrapper's copy. */
+  #saversOf(id: string, session: SessionData): SessionRequest[] {
+    if (this.#sessions.knows(session)) return []
+    const request = requestOf(session)
+    return request === undefined ? requestsWith(id).filter((each) => each.session !== undefined) : [request]
   }
 
   async #touch(id: string, session: SessionData): Promise<void> {

@@ -22,6 +22,9 @@ export type IfFailed = 'send' | 'replace'
 const heldOutputs = new WeakMap<Duplex, HeldOutput>()
 /** Arrays, because the tables that a busy Set discards keep its former members alive (see NumberMap). */
 const openResponses = new Map<Duplex, ServerResponse[]>()
+/** Responses whose client has gone, while their handler may still be running. */
+const abandonedResponses = new Set<WeakRef<ServerResponse>>()
+const collected = new FinalizationRegistry<WeakRef<ServerResponse>>((reference) => abandonedResponses.delete(reference))
 const responsesOfRequests = hiddenField<IncomingMessage, ServerResponse>()
 const trackedServers = new WeakSet<Server>()
 let isTracking = false
@@ -51,7 +54,13 @@ function track(output: Duplex, response: ServerResponse): void {
   responses.push(response)
   openResponses.set(output, responses)
   responsesOfRequests.set(response.req, response)
-  response.once('close', () => responses.splice(responses.indexOf(response), 1))
+  response.once('close', () => {
+    responses.splice(responses.indexOf(response), 1)
+    if (response.writableEnded) return
+    const reference = new WeakRef(response)
+    abandonedResponses.add(reference)
+    collected.register(response, reference)
+  })
 }
 
 /** Starts to record the open responses of this process, because the libraries do not tell a store which request destroys a session. */
@@ -78,9 +87,16 @@ export function holdResponses(matches: (response: ServerResponse) => boolean, wr
     for (const response of responses) if (matches(response)) holdResponse(response.req, write, ifFailed)
 }
 
-/** Returns the request of an open response that `matches`. */
-export function findRequest(matches: (response: ServerResponse) => boolean): IncomingMessage | undefined {
-  return [...openResponses.values()].flat().find(matches)?.req
+/** Returns the requests whose response `matches`, and is open or was abandoned by its client and has not been ended. */
+export function unfinishedRequests(matches: (response: ServerResponse) => boolean): IncomingMessage[] {
+  const requests = []
+  for (const responses of openResponses.values()) for (const response of responses) if (matches(response)) requests.push(response.req)
+  for (const reference of abandonedResponses) {
+    const response = reference.deref()
+    if (response === undefined || response.writableEnded) abandonedResponses.delete(reference)
+    else if (matches(response)) requests.push(response.req)
+  }
+  return requests
 }
 
 /** Returns undefined for a WebSocket, and for a request that has no connection. */

@@ -543,17 +543,21 @@ it("writes an Express application's own save through a store that awaits", async
 it.each([
   { library: 'Express', forwards: ['touch'] },
   { library: 'Express with resave', forwards: ['touch', 'createSession'] },
+  { library: 'Express with resave', forwards: [] },
 ] as const)('$library undoes no logout through a wrapper that forwards $forwards', async ({ library, forwards }) => {
   const site = await siteOf({ library, forwards: ['get', 'set', 'destroy', ...forwards] })
   await site.logIn()
   expect([await site.visit(() => site.visit((session) => call(session, 'destroy'))), await site.visit()]).toEqual(['ann', 'nobody'])
 })
 
-it('keeps a session through a slow request, if a wrapper has only the required methods and relies on resave', async () => {
+it('renews a session, but does not revive one, if a wrapper has only the required methods and relies on resave', async () => {
   const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: MINUTE_MS }, forwards: ['get', 'set', 'destroy'] })
   await site.logIn()
   await site.pass(58_000)
-  expect([await site.visit(() => site.wait(5000)), await site.visit()]).toEqual(['ann', 'ann'])
+  const renewing = await site.visit()
+  await site.pass(58_000)
+  const outlasting = await site.visit(() => site.wait(5000))
+  expect({ renewing, outlasting, next: await site.visit() }).toEqual({ renewing: 'ann', outlasting: 'ann', next: 'nobody' })
 })
 
 it("writes a session that a Fastify application passes to the store's set", async () => {

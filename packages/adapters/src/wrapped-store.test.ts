@@ -1,51 +1,124 @@
-/** A wrapper that hides which sessions were read lets a request undo a logout, so the store warns of it. */
+/** A request does not undo a logout, whatever a wrapper of the Express store does with the session objects. */
+import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { callbackify } from 'node:util'
 import express from 'express'
-import session, { type SessionData, type Store } from 'express-session'
-import { expect, it } from 'vitest'
-import { listen, openStore, recordWarnings } from './adapters.test-support.js'
+import session, { type SessionData, type SessionOptions, type Store } from 'express-session'
+import { describe, expect, it } from 'vitest'
+import { listen, openStore } from './adapters.test-support.js'
 import { ExpressSessionStore } from './express-session.js'
 
 type Wrap = (adapter: ExpressSessionStore) => Store
 
-function forwarding(adapter: ExpressSessionStore, names: readonly ('get' | 'set' | 'destroy' | 'createSession')[]): Store {
-  const methods = Object.fromEntries(names.map((name) => [name, adapter[name].bind(adapter)]))
-  return Object.assign(Reflect.construct(session.Store, []) as Store, methods)
-}
+const storeWith = (methods: object): Store => Object.assign(Reflect.construct(session.Store, []) as Store, methods)
 
-function copying(adapter: ExpressSessionStore): Store {
-  const set = adapter.set.bind(adapter)
-  return Object.assign(adapter, { set: (id: string, data: SessionData, done: () => void) => set(id, { ...data }, done) })
-}
+const forwarding: Wrap = (adapter) =>
+  storeWith({ get: adapter.get.bind(adapter), set: adapter.set.bind(adapter), destroy: adapter.destroy.bind(adapter) })
 
-/** Starts a session, changes it twice, regenerates it, and then returns with the cookie of the ended session. */
-async function warningsWith(wrap: Wrap): Promise<string[]> {
-  const warnings = recordWarnings()
-  const store = wrap(new ExpressSessionStore(await openStore()))
-  const app = express().use(session({ secret: 's'.repeat(32), resave: false, saveUninitialized: false, store }))
-  app.get('/', (request, response) => {
-    Object.assign(request.session, { cart: Math.random() })
-    response.end()
+const copying =
+  (copy: (data: SessionData) => SessionData): Wrap =>
+  (adapter) => {
+    const set = adapter.set.bind(adapter)
+    return Object.assign(adapter, { set: (id: string, data: SessionData, done: () => void) => set(id, copy(data), done) })
+  }
+
+/** Stands for encryption: no object passes through it in either direction. */
+const encoding: Wrap = (adapter) =>
+  storeWith({
+    get: callbackify(async (id: string) => JSON.parse(Reflect.get((await adapter.get(id)) ?? {}, 'text') ?? 'null')),
+    set: callbackify((id: string, data: SessionData) => adapter.set(id, { text: JSON.stringify(data) } as never)),
+    destroy: callbackify((id: string) => adapter.destroy(id)),
   })
-  app.get('/login', (request, response) => void request.session.regenerate(() => request.session.save(() => response.end())))
+
+async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
+  const slow = { began: Promise.withResolvers<void>(), mayEnd: Promise.withResolvers<void>(), saved: Promise.withResolvers<void>() }
+  const app = express().use(session({ secret: 's'.repeat(32), resave: false, saveUninitialized: false, store, ...options }))
+  app.get('/', (request, response) => void response.send(Reflect.get(request.session, 'user') ?? 'nobody'))
+  app.get('/logout', (request, response) => void request.session.destroy(() => response.end()))
+  app.get('/login/:user', (request, response) => {
+    request.session.regenerate(() => {
+      Object.assign(request.session, { user: request.params.user })
+      response.end()
+    })
+  })
+  app.get('/slow', async (request, response) => {
+    slow.began.resolve()
+    await slow.mayEnd.promise
+    if (request.query['abandoned'] !== undefined && !response.closed) await once(response, 'close')
+    Object.assign(request.session, { user: 'changed' }).save(() => {
+      response.end()
+      slow.saved.resolve()
+    })
+  })
   const url = await listen(createServer(app))
-  const first = await fetch(url)
-  await first.text()
-  const headers = { cookie: first.headers.get('set-cookie')?.split(';')[0] ?? '' }
-  for (const path of ['/', '/', '/login', '/']) await (await fetch(url + path, { headers })).text()
-  return warnings
+  let cookie = ''
+  async function visit(path: string, signal: AbortSignal | null = null): Promise<string> {
+    const response = await fetch(url + path, { headers: { cookie }, signal })
+    cookie = response.headers.get('set-cookie')?.split(';')[0] ?? cookie
+    return response.text()
+  }
+  /** Makes a request that changes the session after `meanwhile` has ended. */
+  async function visitSlowly(meanwhile: () => Promise<unknown>, { isAbandoned = false } = {}): Promise<void> {
+    const controller = new AbortController()
+    const visiting = visit(isAbandoned ? '/slow?abandoned' : '/slow', controller.signal).catch(() => undefined)
+    await slow.began.promise
+    if (isAbandoned) controller.abort()
+    await meanwhile()
+    slow.mayEnd.resolve()
+    await Promise.all([visiting, slow.saved.promise])
+  }
+  return { visit, visitSlowly }
 }
 
-it.each<[string, Wrap]>([
-  ['copies the session', copying],
-  ['does not forward createSession', (adapter) => forwarding(adapter, ['get', 'set', 'destroy'])],
-])('warns once of a wrapper that %s', async (_, wrap) => {
-  expect(await warningsWith(wrap)).toEqual([expect.stringContaining('can undo a logout')])
+describe.each<[string, Wrap]>([
+  ['no wrapper', (adapter) => adapter],
+  ['a wrapper that spreads the session', copying((data) => ({ ...data }))],
+  ['a wrapper that copies the session as JSON', copying((data) => JSON.parse(JSON.stringify(data)))],
+  ['a wrapper that does not forward createSession', forwarding],
+  ['a wrapper that encodes the session, and uses promises', encoding],
+])('with %s', (_, wrap) => {
+  async function loggedIn(options?: Partial<SessionOptions>) {
+    const site = await siteWith(wrap(new ExpressSessionStore(await openStore())), options)
+    await site.visit('/login/ann')
+    expect(await site.visit('/')).toBe('ann')
+    return site
+  }
+
+  it.each([{ isAbandoned: false }, { isAbandoned: true }])('a slow request does not undo a logout (%o)', async (options) => {
+    const { visit, visitSlowly } = await loggedIn()
+    await visitSlowly(() => visit('/logout'), options)
+    expect(await visit('/')).toBe('nobody')
+  })
+
+  it('a slow request changes a session that goes on', async () => {
+    const { visit, visitSlowly } = await loggedIn()
+    await visitSlowly(() => visit('/'))
+    expect(await visit('/')).toBe('changed')
+  })
+
+  it('a new session is stored if genid repeats the id of the ended one', async () => {
+    const { visit } = await loggedIn({ genid: () => 'always' })
+    await visit('/login/bob')
+    expect(await visit('/')).toBe('bob')
+    await visit('/logout')
+    await visit('/login/cy')
+    expect(await visit('/')).toBe('cy')
+  })
 })
 
-it.each<[string, Wrap]>([
-  ['without a wrapper', (adapter) => adapter],
-  ['of a wrapper that forwards createSession', (adapter) => forwarding(adapter, ['get', 'set', 'destroy', 'createSession'])],
-])('does not warn %s', async (_, wrap) => {
-  expect(await warningsWith(wrap)).toEqual([])
+it('stores a session that a wrapper has read from another store', async () => {
+  const [adapter, former] = [new ExpressSessionStore(await openStore()), new session.MemoryStore()]
+  let target: Store = former
+  const { visit, visitSlowly } = await siteWith(
+    storeWith({
+      get: (id: string, done: never) =>
+        void adapter.get(id, (error, found) => (found ? Reflect.apply(done, null, [error, found]) : former.get(id, done))),
+      set: (id: string, data: SessionData, done: () => void) => target.set(id, data, done),
+      destroy: adapter.destroy.bind(adapter),
+    }),
+  )
+  await visit('/login/ann')
+  target = adapter
+  await visitSlowly(() => visit('/'))
+  expect(await adapter.all()).toMatchObject([{ user: 'changed' }])
 })
