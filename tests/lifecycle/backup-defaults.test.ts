@@ -104,6 +104,11 @@ it('snapshot save --stale says how to save a member that cannot check the passwo
   expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('stop it and run balsactl salvage') })
 })
 
+async function doctor(dataDir: string) {
+  const { code, out } = await balsactl(['doctor', '--data-dir', dataDir, '-o', 'json'])
+  return { code, finding: (JSON.parse(out) as { findings: unknown[] }).findings[0] }
+}
+
 it.each(['openStore', 'replicate'] as const)('a single node of %s refuses an older log until that is accepted', async (entryPoint) => {
   const site = await nodeSite(entryPoint)
   const addOnce = async () => {
@@ -119,9 +124,16 @@ it.each(['openStore', 'replicate'] as const)('a single node of %s refuses an old
   await rollBack()
   await writeFile(site.path('m1', 'applied'), record)
   const refusal = { code: 'DATA_DIRECTORY', hint: expect.stringContaining('recover --accept-rollback') }
+  const finding = {
+    level: 'problem',
+    text: expect.stringContaining('DATA_DIRECTORY: acknowledged writes are missing'),
+    next: refusal.hint,
+  }
+  expect(await doctor(site.path('m1'))).toMatchObject({ code: 1, finding })
   // A supervisor tries again, and that must not let the node in.
   for (let attempt = 0; attempt < 2; attempt++) await expect(addOnce()).rejects.toMatchObject(refusal)
   expect(await balsactl(['recover', '--accept-rollback', '--data-dir', site.path('m1')])).toMatchObject({ code: 0 })
+  expect(await doctor(site.path('m1'))).toMatchObject({ code: 0, finding: { level: 'ok' } })
   expect(await addOnce()).toBe(2)
   expect(await addOnce()).toBe(3)
 })

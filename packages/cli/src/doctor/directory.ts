@@ -1,7 +1,7 @@
 import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { dropDamagedHistory, freeDiskBytes, rewindTables } from '@balsa/host/internal'
 import { BalsaError, type FileSystem } from '@balsa/raft'
-import { type Diagnosis, diagnoseStore, IDENTITY_NAME, IncarnationTable } from '@balsa/raft/internal'
+import { type Diagnosis, diagnoseStore, IDENTITY_NAME, IncarnationTable, refuseLostWritesIn } from '@balsa/raft/internal'
 import { LOW_DISK_BYTES } from '../member-report.js'
 import { requireMember, verifyState } from '../stopped-member.js'
 import { type Finding, percent, type Report } from './finding.js'
@@ -59,6 +59,7 @@ export async function checkFiles(subject: string, place: CheckedDirectory, repor
   }
   const { identity, lastIndex, lastTerm } = found.survey
   await IncarnationTable.open({ ...store, clusterId: identity.clusterId })
+  await refuseLostWritesIn(store, found.survey)
   return { level: 'ok', subject, text: `all files are intact; the log ends at index ${lastIndex}, term ${lastTerm}` }
 }
 

@@ -1,18 +1,42 @@
 import { BalsaError } from '@balsa/util/internal'
-import type { MemberId } from '../base/types.js'
+import type { Configuration, LogIndex, MemberId } from '../base/types.js'
 import type { Storage } from '../log/storage.js'
+import type { StoreOptions, StoreSurvey } from '../log/survey.js'
 import { AppliedRecord, type AppliedRecordOptions } from '../replica/apply/applied-record.js'
 
+interface CheckedLog {
+  readonly lastIndex: LogIndex
+  readonly configuration: Configuration
+  readonly wasReset: boolean
+}
+
 /**
- * A sole voter applies only what its own log has synced, so a log that ends before the applied record lacks acknowledged writes. Call this
- * before the replica opens, which would overwrite the record. A log that was reset is exempt: it replays configurations from before the
- * cluster grew.
+ * Checks a starting member. Call this before the replica opens, which would overwrite the record.
  * @throws DATA_DIRECTORY
  */
-export async function refuseLostWrites(record: AppliedRecordOptions, id: MemberId, recovered: Storage['recovered']): Promise<void> {
+export function refuseLostWrites(record: AppliedRecordOptions, id: MemberId, recovered: Storage['recovered']): Promise<void> {
   const { lastIndex, voteFloor, configurations, baseConfiguration } = recovered
-  const { voters, votersOutgoing } = configurations.at(-1)?.configuration ?? baseConfiguration
-  if (voteFloor !== undefined || voters.length === 0 || [...voters, ...votersOutgoing].some((voter) => voter !== id)) return
+  const configuration = configurations.at(-1)?.configuration ?? baseConfiguration
+  return checkLog(record, id, { lastIndex, configuration, wasReset: voteFloor !== undefined })
+}
+
+/**
+ * Like {@link refuseLostWrites}, for a stopped member. Changes no file.
+ * @throws DATA_DIRECTORY
+ */
+export function refuseLostWritesIn(store: StoreOptions, { identity, lastIndex, configuration }: StoreSurvey): Promise<void> {
+  const { incarnation, memberId, repair } = identity
+  const wasReset = repair !== undefined && repair.stage !== 'restored'
+  return checkLog({ ...store, incarnation }, memberId, { lastIndex, configuration, wasReset })
+}
+
+/**
+ * A sole voter applies only what its own log has synced, so a log that ends before the applied record lacks acknowledged writes. A log that
+ * was reset is exempt: it replays configurations from before the cluster grew.
+ */
+async function checkLog(record: AppliedRecordOptions, id: MemberId, { lastIndex, configuration, wasReset }: CheckedLog): Promise<void> {
+  const { voters, votersOutgoing } = configuration
+  if (wasReset || voters.length === 0 || [...voters, ...votersOutgoing].some((voter) => voter !== id)) return
   const appliedIndex = await AppliedRecord.indexIn(record)
   if (appliedIndex <= lastIndex) return
   throw new BalsaError(
