@@ -306,6 +306,16 @@ describe('without a reachable member', () => {
 })
 
 describe('usage', () => {
+  const PASSWORDS = ['s3cret', "it's=a: s3cret", 'two\nlines of s3cret']
+
+  it.each(PASSWORDS)('does not print a surplus argument: %j', async (password) => {
+    expect(await run(['user', 'add', 'ann', password])).toMatchObject({
+      code: 2,
+      out: '',
+      err: "balsactl user add: too many arguments for 'add'. Expected 1 argument but got 2.\nSee: balsactl user add --help\n",
+    })
+  })
+
   it.each<[readonly string[], RegExp]>([
     [[], /a command is needed/],
     [['gte', 'a'], /unknown command 'gte'.*Did you mean get/],

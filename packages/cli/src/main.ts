@@ -434,6 +434,12 @@ function requireName(program: Command, args: readonly string[]): void {
   if (words.length < 2) throw new UsageError(`a name is needed before --: balsactl ${command.name()} NAME -- COMMAND`)
 }
 
+/** Commander's message without the rejected values that it repeats, because one of them may be a misplaced password. */
+function withoutValues({ code, message }: CommanderError): string {
+  if (code === 'commander.excessArguments') return message.replace(/(but got \d+): .*/s, '$1.')
+  return message
+}
+
 async function parse(program: Command, given: readonly string[]): Promise<void> {
   const options = [program, ...commandsNamed(program, given)].flatMap((command) => command.options)
   const args = withPlainSwitches(given, options)
@@ -443,7 +449,9 @@ async function parse(program: Command, given: readonly string[]): Promise<void> 
   } catch (error) {
     if (!(error instanceof CommanderError) || error.exitCode === 0) throw error
     if (error.code === 'commander.help') throw new UsageError(`a command is needed: ${namesBelow(program, args).join(', ')}`)
-    const message = error.message.replace(/^error: /, '').replace(/\n/g, ' ')
+    const message = withoutValues(error)
+      .replace(/^error: /, '')
+      .replace(/\n/g, ' ')
     const [, word = ''] = /unknown (?:command|option) '([^'=]+)/.exec(message) ?? []
     const here = ETCDCTL_NAMES.get(word)
     if (here !== undefined) throw new UsageError(`${word} is etcdctl syntax; use ${here}`)
