@@ -316,6 +316,12 @@ describe('usage', () => {
     })
   })
 
+  it.each(PASSWORDS)('does not print the value of an unknown option: %j', async (password) => {
+    const { err } = await run(['user', 'add', 'ann', `--pasword=${password}`])
+    expect(err).toContain("unknown option '--pasword';")
+    expect(err).not.toContain('s3cret')
+  })
+
   it.each<[readonly string[], RegExp]>([
     [[], /a command is needed/],
     [['gte', 'a'], /unknown command 'gte'.*Did you mean get/],
@@ -324,6 +330,7 @@ describe('usage', () => {
     [['put', 'a'], /missing required argument 'value'/],
     [['get', 'a', '--json'], /unknown option '--json'; use --output json/],
     [['get', 'a', '--stal'], /unknown option '--stal'.*Did you mean --stale/],
+    [['get', 'a', '--timeoutt=1'], /unknown option '--timeoutt' \(Did you mean --timeout/],
     [['get', 'a', '--output', 'xml'], /--output must be plain, table, json, not "xml"/],
     [['get', 'a', '--timeout', 'soon'], /--timeout must be between/],
     [['get', 'a', '--timeout', '0'], /--timeout must be between/],

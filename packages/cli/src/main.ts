@@ -437,6 +437,7 @@ function requireName(program: Command, args: readonly string[]): void {
 /** Commander's message without the rejected values that it repeats, because one of them may be a misplaced password. */
 function withoutValues({ code, message }: CommanderError): string {
   if (code === 'commander.excessArguments') return message.replace(/(but got \d+): .*/s, '$1.')
+  if (code === 'commander.unknownOption') return message.replace(/=.*'/s, "'")
   return message
 }
 
