@@ -1,21 +1,14 @@
-/** Tests the adapter with Keyv 5 and 6, also on the key layout of 0.2.0. The test installs Keyv 6, because the checkout has Keyv 5. */
+/** Tests the adapter with Keyv 5 and 6, also on the key layout of 0.2.0. */
 import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { testStore } from 'balsa'
+import { KeyvBalsa } from 'balsa/keyv'
 import { Keyv as Keyv5 } from 'keyv'
-import { install } from '../docs/terminal.mjs'
+import { Keyv as Keyv6 } from 'keyv-6'
 import { PREVIOUS, releasedBuild } from './released-build.mjs'
 
-const project = mkdtempSync(join(tmpdir(), 'balsa-keyv-'))
-after(() => rmSync(project, { recursive: true, force: true }))
-await install(project, ['--ignore-scripts', 'keyv@6.3.0'])
-const { Keyv: Keyv6 } = createRequire(join(project, 'app.js'))('keyv')
-const { KeyvBalsa } = await import('balsa/keyv')
 const { KeyvBalsa: Previous } = await import(join(releasedBuild().index, '../keyv.js'))
 const HOUR_MS = 3_600_000
 
