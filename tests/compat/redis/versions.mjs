@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { Project } from '../apps/project.mjs'
 
-const FASTIFY_3 = ['fastify@3.29.5', '@fastify/cookie@npm:fastify-cookie@5.6.1']
+const FASTIFY_3 = ['fastify@3.29.5', '@fastify/cookie@npm:fastify-cookie@5.7.0']
 const FASTIFY_4 = ['fastify@4.29.1', '@fastify/cookie@9.4.0']
-const FASTIFY_5 = ['fastify@5.12.10', '@fastify/cookie@11.0.2']
-const [EXPRESS_4, EXPRESS_5] = ['express@4.21.2', 'express@5.3.0']
+const FASTIFY_5 = ['fastify@5.12.10', '@fastify/cookie@11.1.6']
+const [EXPRESS_4, EXPRESS_5] = ['express@4.22.3', 'express@5.3.0']
 
 /** Each project's frameworks, and its libraries. Fastify's plugins begin at version 6, and @fastify/session has no version 7. */
 const PROJECTS = [
@@ -16,8 +16,8 @@ const PROJECTS = [
   [[...FASTIFY_4, EXPRESS_4], '@fastify/rate-limit@8.1.1', '@fastify/session@10.9.0', 'express-rate-limit@7.5.1'],
   [FASTIFY_4, '@fastify/rate-limit@9.1.0', 'keyv@4.5.4'],
   [FASTIFY_5, '@fastify/rate-limit@10.3.0', '@fastify/session@11.0.0', 'keyv@5.6.0'],
-  [FASTIFY_5, '@fastify/rate-limit@11.3.0', '@fastify/session@11.2.2'],
-  [[EXPRESS_5], 'express-rate-limit@8.7.6', 'express-session@1.19.0', 'keyv@6.2.0'],
+  [FASTIFY_5, '@fastify/rate-limit@11.3.1', '@fastify/session@11.2.2'],
+  [[EXPRESS_5], 'express-rate-limit@8.7.6', 'express-session@1.19.0', 'keyv@6.3.0'],
 ]
 
 const REFUSED = { 'express-rate-limit@5.5.1': /needs express-rate-limit 6 or later/ }
