@@ -106,14 +106,6 @@ export const fullSuites = [
   { name: 'process', run: nodeTest('tests/process', { selects: isForGate, env: NO_EXTRA_CAS }) },
 ]
 
-/**
- * Each release of Node.js needs its own build of the previous Balsa. It comes first, because npm may need the extra CAs that the process
- * tests turn off.
- * @param {string} release
- */
-const processTestsOn = (release) =>
-  program(script('with-node', release, 'node', 'scripts/test.mjs', 'releases', 'process', 'process-long'), SOAK)
-
 /** @param {import('./soak.mjs').Progress} progress */
 const freshSeeds = ({ seed, folder }) =>
   program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, `seeds-${seed}`)), SOAK)
@@ -131,7 +123,11 @@ export const longSuites = [
 export const soakSuites = [
   BUILD,
   ...longSuites.map(({ name, run }) => resumable(`soak-${name}`, () => run)),
-  resumable('node-newest', () => processTestsOn('newest')),
+  // Each release of Node.js needs its own build of the previous Balsa. It comes first, because npm may need the extra CAs that the process
+  // tests turn off.
+  resumable('node-newest', () =>
+    program(script('with-node', 'newest', 'node', 'scripts/test.mjs', 'releases', 'process', 'process-long'), SOAK),
+  ),
   resumable('fresh-seeds', freshSeeds),
   resumable('fresh-transfers', ({ seed }) =>
     program(script('sim', '--no-build', '--profile', 'transfers', '--from', seed, '--seeds', '3000'), SOAK),
