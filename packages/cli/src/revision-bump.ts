@@ -47,7 +47,7 @@ export function readBump(flags: BumpFlags, isStore: boolean): Bump {
   return { bumpRevision, markCompacted, followsClock }
 }
 
-/** Decides how a backup at `revision` is rebased. Only a sole member can read the clock here, because all members must get the same state. */
+/** Decides how a backup at `revision` is rebased. Several members must get the same state, so only a sole one reads the clock. */
 export function restoreBump(
   { followsClock, ...bump }: Bump,
   cluster: { readonly revision: number; readonly members: number; readonly clusterVersion: number },
