@@ -45,9 +45,12 @@ describe('a restore', () => {
     return tokens
   }
 
-  it('repeats no fencing token if one backup is restored again and again, as one member or as three', async () => {
+  it('repeats no fencing token if the backup of a restored store is restored again and again, as one member or as three', async () => {
     const { path, lost, restore } = await backedUp()
-    const tokens = [lost.revision]
+    await restore('first')
+    await using first = await openStore({ dataDir: path('first') })
+    await first.backup(path('backup'))
+    const tokens = [lost.revision, (await first.put('k', 'lost')).revision]
     for (const [round, names] of [['a'], ['a', 'b', 'c'], ['a', 'b', 'c'], ['a']].entries()) {
       const ports = await freePorts(names.length)
       const members = names.length === 1 ? undefined : Object.fromEntries(names.map((name, at) => [name, `127.0.0.1:${ports[at]}`]))
@@ -56,7 +59,7 @@ describe('a restore', () => {
         await restore(`${name}${round}`, ...(members ? [`--name=${name}`, `--initial-cluster=${cluster.join()}`] : []))
       tokens.push(...(await tokensOf(Object.fromEntries(names.map((name) => [name, path(`${name}${round}`)])), members)))
     }
-    expect(tokens).toHaveLength(9)
+    expect(tokens).toHaveLength(10)
     expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => a - b))
   })
 

@@ -12,10 +12,10 @@ it('appends nothing to the log of a custom state machine', () => {
 
 it('gives several members a jump that depends on no clock, and a fixed one if their version has no other', () => {
   const bumpAt = (clusterVersion: number) => restoreBump(readBump({}, true), { revision: 5, members: 3, clusterVersion })
-  expect(bumpAt(8)).toEqual({ bumpRevision: 1e7, markCompacted: true, awaitsClockRevision: true, isFixed: false })
+  expect(bumpAt(8)).toEqual({ bumpRevision: 0, markCompacted: true, awaitsClockRevision: true, isFixed: false })
   expect(bumpAt(7)).toEqual({ bumpRevision: 1e9, markCompacted: true, awaitsClockRevision: false, isFixed: true })
 })
 
-it('raises a revision that is ahead of the clock', () => {
-  expect(restoreBump(readBump({}, true), { revision: 2 ** 50, members: 1, clusterVersion: 8 }).bumpRevision).toBe(1e7)
+it.each([1, 3])('says that the jump of %i members is fixed if the backup is ahead of the clock', (members) => {
+  expect(restoreBump(readBump({}, true), { revision: 2 ** 50, members, clusterVersion: 8 }).isFixed).toBe(true)
 })

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '@balsa/host'
-import { clockRevisionAt, MAX_BUMPED_REVISION, recoveryCommands } from '@balsa/machine/internal'
+import { FIXED_JUMP, MAX_BUMPED_REVISION, recoveryCommands, revisionAfterJump } from '@balsa/machine/internal'
 import { hasRule } from '@balsa/raft/internal'
 import { wholeNumber } from './selection.js'
 import { UsageError } from './text.js'
@@ -15,7 +15,7 @@ export interface BumpFlags {
 interface Bump {
   readonly bumpRevision: number
   readonly markCompacted: boolean
-  /** Whether the revision also rises to the one that the wall clock gives. */
+  /** Whether the wall clock gives the revision, in place of `bumpRevision`. */
   readonly followsClock: boolean
 }
 
@@ -30,19 +30,17 @@ export interface RestoreBump {
 /** The largest --bump-revision. It leaves ample room below the largest revision, because `recover` cannot know the current revision. */
 const MAX_BUMP = MAX_BUMPED_REVISION / 4
 
-/** The least jump, for a wrong clock. The clock's revisions pass it in 100 s, so it does not put the cluster ahead of a later restore. */
-const MIN_BUMP = 10_000_000
-/** The jump of several members at cluster version 7, whose leader cannot choose one. It covers 11 days at 1,000 writes a second. */
-const FIXED_BUMP = 1_000_000_000
+/** The least jump of `recover`, for a clock that is behind. A correct clock passes it in 10 s, so a later restore starts higher. */
+const RECOVERY_BUMP = 1_000_000
 
 /** A store's revision jumps unless the flags forbid it. Other state has no revisions, and refuses the flags. Throws UsageError. */
 export function readBump(flags: BumpFlags, isStore: boolean): Bump {
   const given = wholeNumber(flags.bumpRevision, '--bump-revision', 0)
   const followsClock = isStore && given === undefined
-  const bumpRevision = given ?? (isStore ? MIN_BUMP : 0)
+  const bumpRevision = given ?? 0
   if (bumpRevision > MAX_BUMP) throw new UsageError(`--bump-revision must be at most ${MAX_BUMP}, got ${bumpRevision}`)
   // Without the compaction, a watch would resume across the jump and never learn that writes it has seen are lost.
-  const markCompacted = bumpRevision > 0 || flags.markCompacted === true
+  const markCompacted = followsClock || bumpRevision > 0 || flags.markCompacted === true
   if (markCompacted && !isStore) throw new UsageError('the state of replicate() or of a Replica has no revisions to bump or compact')
   return { bumpRevision, markCompacted, followsClock }
 }
@@ -54,10 +52,11 @@ export function restoreBump(
 ): RestoreBump {
   const fixed = { ...bump, awaitsClockRevision: false, isFixed: true }
   if (!followsClock) return fixed
-  if (cluster.members === 1)
-    return { ...fixed, bumpRevision: Math.max(bump.bumpRevision, clockRevisionAt(Date.now()) - cluster.revision), isFixed: false }
-  if (hasRule(cluster.clusterVersion, 'clockRevisions')) return { ...bump, awaitsClockRevision: true, isFixed: false }
-  return { ...fixed, bumpRevision: FIXED_BUMP }
+  const jump = revisionAfterJump(cluster.revision, Date.now()) - cluster.revision
+  const isFixed = jump === FIXED_JUMP
+  if (cluster.members === 1) return { ...fixed, bumpRevision: jump, isFixed }
+  if (hasRule(cluster.clusterVersion, 'clockRevisions')) return { ...fixed, awaitsClockRevision: true, isFixed }
+  return { ...fixed, bumpRevision: FIXED_JUMP }
 }
 
 const bumpOf = (flags: BumpFlags, directory: string): Bump => readBump(flags, existsSync(join(directory, 'tables')))
@@ -65,12 +64,13 @@ const bumpOf = (flags: BumpFlags, directory: string): Bump => readBump(flags, ex
 /** Returns the commands that `recover` appends to the log. A custom state machine gets none, as it would not understand them. */
 export function bumpCommands(flags: BumpFlags, directory: string): readonly Uint8Array[] {
   const { followsClock, ...bump } = bumpOf(flags, directory)
-  return recoveryCommands({ ...bump, atLeast: followsClock ? clockRevisionAt(Date.now()) : 0 }, new NodeRandom())
+  const byClock = { bumpRevision: RECOVERY_BUMP, atLeast: revisionAfterJump(0, Date.now()) }
+  return recoveryCommands({ ...bump, ...(followsClock && byClock) }, new NodeRandom())
 }
 
 /** The line of `recover`'s plan that describes those commands. Empty if there are none. */
 export function describeBump(flags: BumpFlags, directory: string): string {
   const { bumpRevision, markCompacted, followsClock } = bumpOf(flags, directory)
-  const jump = followsClock ? `to at least ${clockRevisionAt(Date.now())}` : `by ${bumpRevision}`
+  const jump = followsClock ? `to at least ${revisionAfterJump(0, Date.now())}` : `by ${bumpRevision}`
   return markCompacted ? `The revision rises ${jump}, and all older revisions are compacted.\n` : ''
 }

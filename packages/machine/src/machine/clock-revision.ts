@@ -12,10 +12,12 @@ import { MAX_BUMPED_REVISION } from '../model/limits.js'
 /** The start of 2026. At this rate, revisions keep to 14 digits until 2057, which is all that Lua's `tostring` preserves. */
 const START_MS = 1_767_225_600_000
 const REVISIONS_PER_MS = 100
-/** For a machine whose clock has not been set. It covers 11 days at 1,000 writes a second. */
-const LOWEST_CLOCK_REVISION = 1_000_000_000
+/** The jump if no clock can be used. It covers 11 days at 1,000 writes a second. */
+export const FIXED_JUMP = 1_000_000_000
 
-export function clockRevisionAt(wallMs: number): number {
-  const revision = Math.floor(wallMs - START_MS) * REVISIONS_PER_MS
-  return Math.min(MAX_BUMPED_REVISION, Math.max(LOWEST_CLOCK_REVISION, revision))
+/** The revision to which a state at `revision` jumps. A clock that is behind that state gives way to the fixed jump. */
+export function revisionAfterJump(revision: number, wallMs: number): number {
+  // The limit leaves room for later jumps after a clock that is centuries ahead.
+  const ofClock = Math.min(MAX_BUMPED_REVISION / 4, Math.floor(wallMs - START_MS) * REVISIONS_PER_MS)
+  return ofClock > revision ? ofClock : revision + FIXED_JUMP
 }

@@ -2,7 +2,7 @@ import { SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { MAX_CLUSTER_VERSION } from '../model/cluster-version.js'
 import { PLAIN_RANGE } from '../model/key-range.js'
-import { clockRevisionAt } from './clock-revision.js'
+import { revisionAfterJump } from './clock-revision.js'
 import { DrivenMachine, epoch, machineAfter, put } from './driven-machine.test-support.js'
 import { type RebaseOptions, rebaseSnapshot, recoveryCommands } from './rebase.js'
 
@@ -68,8 +68,10 @@ describe('a restored state that awaits the revision of a clock', () => {
   })
 })
 
-it('takes 100,000 revisions from each second since 2026, and stays within bounds on a clock that is far off', () => {
-  expect(clockRevisionAt(Date.UTC(2026, 0, 2))).toBe(86_400 * 100_000)
-  expect(clockRevisionAt(0)).toBe(1e9)
-  expect(clockRevisionAt(Date.UTC(9999, 0))).toBe(2 ** 52)
+it('takes 100,000 revisions from each second since 2026, and jumps by a fixed number if that clock is behind', () => {
+  const [dayMs, dayRevision] = [Date.UTC(2026, 0, 2), 86_400 * 100_000]
+  expect(revisionAfterJump(dayRevision - 1, dayMs)).toBe(dayRevision)
+  expect(revisionAfterJump(dayRevision, dayMs)).toBe(dayRevision + 1e9)
+  expect(revisionAfterJump(5, 0)).toBe(5 + 1e9)
+  expect(revisionAfterJump(5, Date.UTC(9999, 0))).toBe(2 ** 50)
 })
