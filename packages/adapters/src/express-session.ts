@@ -24,6 +24,12 @@ const ALL = { prefix: '' }
 
 const requestOf = (session: SessionData): IncomingMessage | undefined => (session as { req?: IncomingMessage } | undefined)?.req
 
+/** The requests that may be saving `session`. A wrapper's copy does not name its own. */
+function saversOf(id: string, session: SessionData): SessionRequest[] {
+  const request = requestOf(session)
+  return request === undefined ? requestsWith(id).filter((each) => each.session !== undefined) : [request]
+}
+
 /**
  * A store for express-session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
  * @throws INVALID if `store` is not a store, a namespace or the promise of one, or for bad options.
@@ -45,10 +51,12 @@ export class ExpressSessionStore extends Store {
     const reading = this.#sessions.get<SessionData>(id)
     if (callback === undefined)
       return reading.then((stored) => {
-        if (stored !== null) this.#readers.record(id)
+        if (stored) this.#readers.deliver(id, stored)
         return stored
       })
-    return settle(reading, (error, stored) => (stored ? this.#readers.deliver(id, () => callback(null, stored)) : callback(error, stored)))
+    return settle(reading, (error, stored) =>
+      stored ? this.#readers.deliver(id, stored, () => callback(null, stored)) : callback(error, stored),
+    )
   }
 
   /** Called by express-session with the result of `get`. */
@@ -63,8 +71,9 @@ export class ExpressSessionStore extends Store {
 
   /** Stores a session, unless it has ended since it was read. The library's own save of an unchanged session only renews it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    const savers = this.#saversOf(id, session)
-    const hasBeenStored = this.#readers.haveRead(id, savers)
+    const isKnown = this.#sessions.hasStored(session)
+    const savers = isKnown ? [] : saversOf(id, session)
+    const hasBeenStored = !isKnown && this.#readers.hasBeenStored(id, session, savers)
     const isOfLibrary = takeEndCall(requestOf(session))
     let ifFailed: IfFailed = 'send'
     const onChange = (): void => void (ifFailed = 'replace')
@@ -122,13 +131,6 @@ export class ExpressSessionStore extends Store {
     const write = this.#sessions.calls.alone((keys) => deleteRange(keys, '', null))
     holdResponses(({ req }) => (req as { sessionStore?: Store }).sessionStore === this, write)
     return this.#sessions.settleWrite(write, callback)
-  }
-
-  /** The requests that may be saving an object that this store has neither read nor written: a new session, or a wrapper's copy. */
-  #saversOf(id: string, session: SessionData): SessionRequest[] {
-    if (this.#sessions.knows(session)) return []
-    const request = requestOf(session)
-    return request === undefined ? requestsWith(id).filter((each) => each.session !== undefined) : [request]
   }
 
   async #touch(id: string, session: SessionData): Promise<void> {

@@ -22,9 +22,6 @@ export type IfFailed = 'send' | 'replace'
 const heldOutputs = new WeakMap<Duplex, HeldOutput>()
 /** Arrays, because the tables that a busy Set discards keep its former members alive (see NumberMap). */
 const openResponses = new Map<Duplex, ServerResponse[]>()
-/** Responses whose client has gone, while their handler may still be running. */
-const abandonedResponses = new Set<WeakRef<ServerResponse>>()
-const collected = new FinalizationRegistry<WeakRef<ServerResponse>>((reference) => abandonedResponses.delete(reference))
 const responsesOfRequests = hiddenField<IncomingMessage, ServerResponse>()
 const trackedServers = new WeakSet<Server>()
 let isTracking = false
@@ -54,13 +51,7 @@ function track(output: Duplex, response: ServerResponse): void {
   responses.push(response)
   openResponses.set(output, responses)
   responsesOfRequests.set(response.req, response)
-  response.once('close', () => {
-    responses.splice(responses.indexOf(response), 1)
-    if (response.writableEnded) return
-    const reference = new WeakRef(response)
-    abandonedResponses.add(reference)
-    collected.register(response, reference)
-  })
+  response.once('close', () => responses.splice(responses.indexOf(response), 1))
 }
 
 /** Starts to record the open responses of this process, because the libraries do not tell a store which request destroys a session. */
@@ -87,15 +78,10 @@ export function holdResponses(matches: (response: ServerResponse) => boolean, wr
     for (const response of responses) if (matches(response)) holdResponse(response.req, write, ifFailed)
 }
 
-/** Returns the requests whose response `matches`, and is open or was abandoned by its client and has not been ended. */
-export function unfinishedRequests(matches: (response: ServerResponse) => boolean): IncomingMessage[] {
+/** Returns the requests of the open responses that `matches`. */
+export function findRequests(matches: (response: ServerResponse) => boolean): IncomingMessage[] {
   const requests = []
   for (const responses of openResponses.values()) for (const response of responses) if (matches(response)) requests.push(response.req)
-  for (const reference of abandonedResponses) {
-    const response = reference.deref()
-    if (response === undefined || response.writableEnded) abandonedResponses.delete(reference)
-    else if (matches(response)) requests.push(response.req)
-  }
   return requests
 }
 

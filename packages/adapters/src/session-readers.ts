@@ -1,15 +1,21 @@
 /**
- * Records which Express requests have got their session from this store. The session object usually shows that, but not if a wrapper of the
- * store copies or encrypts it, or does not forward `createSession`.
+ * Tells whether an Express session that the store does not recognize has been read from it. That happens if a wrapper of the store copies
+ * or encrypts sessions, or does not forward `createSession`.
  *
  * Ann's upload reads `sessions/ann`, and she logs out in another tab. At its end the upload saves its session, which a wrapper passes on as
- * a copy. The copy looks like a new session, but the upload is recorded as a reader, so the save does not create the key again.
+ * a copy. The copy looks like a new session, and must not create the key again. A shallow copy is known by its cookie object. Any other is
+ * known by the requests that have its id.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { unfinishedRequests } from './held-responses.js'
+import { Cookie } from 'express-session'
+import { findRequests, responseOf } from './held-responses.js'
 import { hiddenField } from './hidden-field.js'
 
 export type SessionRequest = IncomingMessage & { readonly sessionID?: string; readonly session?: object | undefined }
+
+interface WithCookie {
+  readonly cookie?: unknown
+}
 
 interface Read {
   readonly id: string
@@ -22,31 +28,36 @@ export const hasSession =
   ({ req }: ServerResponse): boolean =>
     (req as SessionRequest).sessionID === id
 
-export const requestsWith = (id: string): SessionRequest[] => unfinishedRequests(hasSession(id))
+export const requestsWith = (id: string): SessionRequest[] => findRequests(hasSession(id))
 
 export class SessionReaders {
+  readonly #cookieIds = hiddenField<object, string>()
   readonly #reads = hiddenField<SessionRequest, Read>()
-  /** The id of the session that `deliver` is passing on, until its reader is recorded. */
-  #delivered: string | null = null
+  /** For each id, how many of its readers have lost their client and may still be running. They count until they are garbage. */
+  readonly #abandoned = new Map<string, number>()
+  readonly #collected = new FinalizationRegistry<string>((id) => this.#countAbandoned(id, -1))
+  /** The session that `deliver` is passing on, until it is recorded, and its request if `claim` has named it. */
+  #delivered: { readonly id: string; readonly stored: WithCookie; request?: SessionRequest } | null = null
 
-  /** Runs the callback of a read that has found `id`. Without a wrapper it calls `claim`, which saves the search for the request. */
-  deliver(id: string, callback: () => void): void {
-    this.#delivered = id
+  /** Runs the callback of a read. Without a wrapper it calls `claim`, which saves the search for the request. */
+  deliver(id: string, stored: WithCookie, callback?: () => void): void {
+    this.#delivered = { id, stored }
     try {
-      callback()
+      callback?.()
     } finally {
       this.#recordDelivered()
     }
   }
 
   claim(request: SessionRequest): void {
-    if (this.#delivered === null || this.#delivered !== request.sessionID) return
-    this.record(this.#delivered, [request])
-    this.#delivered = null
+    if (this.#delivered !== null && this.#delivered.id === request.sessionID) this.#delivered.request ??= request
   }
 
-  record(id: string, requests: readonly SessionRequest[] = requestsWith(id)): void {
-    for (const request of requests) this.#reads.set(request, { id })
+  record(id: string, requests: readonly SessionRequest[]): void {
+    for (const request of requests) {
+      if (this.#reads.get(request) === undefined) this.#watchClient(request)
+      this.#reads.set(request, { id })
+    }
   }
 
   recordDestroyed(id: string): void {
@@ -57,10 +68,11 @@ export class SessionReaders {
     }
   }
 
-  /** Whether a session that one of `requests` saves has been stored before. */
-  haveRead(id: string, requests: readonly SessionRequest[]): boolean {
+  /** Whether `session`, which one of `savers` or an abandoned request is saving, has been stored before. */
+  hasBeenStored(id: string, session: WithCookie, savers: readonly SessionRequest[]): boolean {
     this.#recordDelivered()
-    return requests.length > 0 && requests.every((request) => this.#hasRead(id, request))
+    if (session?.cookie instanceof Cookie && this.#cookieIds.get(session.cookie) === id) return true
+    return savers.length === 0 ? this.#abandoned.has(id) : savers.every((request) => this.#hasRead(id, request))
   }
 
   #hasRead(id: string, request: SessionRequest): boolean {
@@ -69,7 +81,29 @@ export class SessionReaders {
   }
 
   #recordDelivered(): void {
-    if (this.#delivered !== null) this.record(this.#delivered)
+    if (this.#delivered === null) return
+    const { id, stored, request } = this.#delivered
     this.#delivered = null
+    // `createSession` has replaced the cookie of `stored` with the object that the request's session has. No caller of `get` has that.
+    if (stored.cookie instanceof Cookie) this.#cookieIds.set(stored.cookie, id)
+    this.record(id, request === undefined ? requestsWith(id) : [request])
+  }
+
+  #watchClient(request: SessionRequest): void {
+    const response = responseOf(request)
+    const onClose = (): void => {
+      const read = this.#reads.get(request)
+      if (response?.writableEnded !== false || read === undefined) return
+      this.#countAbandoned(read.id, 1)
+      this.#collected.register(request, read.id)
+    }
+    if (response?.closed === true) onClose()
+    else response?.once('close', onClose)
+  }
+
+  #countAbandoned(id: string, change: number): void {
+    const count = (this.#abandoned.get(id) ?? 0) + change
+    if (count === 0) this.#abandoned.delete(id)
+    else this.#abandoned.set(id, count)
   }
 }

@@ -1,4 +1,4 @@
-/** A request does not undo a logout, whatever a wrapper of the Express store does with the session objects. */
+/** A request does not undo a logout, also if a wrapper of the Express store hides which sessions were read. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { callbackify } from 'node:util'
@@ -12,8 +12,13 @@ type Wrap = (adapter: ExpressSessionStore) => Store
 
 const storeWith = (methods: object): Store => Object.assign(Reflect.construct(session.Store, []) as Store, methods)
 
-const forwarding: Wrap = (adapter) =>
-  storeWith({ get: adapter.get.bind(adapter), set: adapter.set.bind(adapter), destroy: adapter.destroy.bind(adapter) })
+function forwarding(adapter: ExpressSessionStore, prefix = ''): Store {
+  const forward =
+    (name: string) =>
+    (id: string, ...rest: unknown[]) =>
+      Reflect.get(adapter, name).call(adapter, prefix + id, ...rest)
+  return storeWith(Object.fromEntries(['get', 'set', 'touch', 'destroy'].map((name) => [name, forward(name)])))
+}
 
 const copying =
   (copy: (data: SessionData) => SessionData): Wrap =>
@@ -42,6 +47,7 @@ async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
     })
   })
   app.get('/slow', async (request, response) => {
+    if (request.query['ended'] !== undefined) response.end()
     slow.began.resolve()
     await slow.mayEnd.promise
     if (request.query['abandoned'] !== undefined && !response.closed) await once(response, 'close')
@@ -58,11 +64,12 @@ async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
     return response.text()
   }
   /** Makes a request that changes the session after `meanwhile` has ended. */
-  async function visitSlowly(meanwhile: () => Promise<unknown>, { isAbandoned = false } = {}): Promise<void> {
+  async function visitSlowly(meanwhile: () => Promise<unknown>, query = ''): Promise<void> {
     const controller = new AbortController()
-    const visiting = visit(isAbandoned ? '/slow?abandoned' : '/slow', controller.signal).catch(() => undefined)
+    const visiting = visit(`/slow?${query}`, controller.signal).catch(() => undefined)
     await slow.began.promise
-    if (isAbandoned) controller.abort()
+    if (query === 'abandoned') controller.abort()
+    if (query === 'ended') await visiting
     await meanwhile()
     slow.mayEnd.resolve()
     await Promise.all([visiting, slow.saved.promise])
@@ -70,11 +77,23 @@ async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
   return { visit, visitSlowly }
 }
 
-describe.each<[string, Wrap]>([
+const KEEPING_COOKIES: [string, Wrap][] = [
   ['no wrapper', (adapter) => adapter],
   ['a wrapper that spreads the session', copying((data) => ({ ...data }))],
+  ['a wrapper that does not forward createSession', (adapter) => forwarding(adapter)],
+  ['a wrapper that changes the id', (adapter) => forwarding(adapter, 'tenant:')],
+]
+
+it.each(KEEPING_COOKIES)('with %s, a save after the response does not undo a logout', async (_, wrap) => {
+  const { visit, visitSlowly } = await siteWith(wrap(new ExpressSessionStore(await openStore())))
+  await visit('/login/ann')
+  await visitSlowly(() => visit('/logout'), 'ended')
+  expect(await visit('/')).toBe('nobody')
+})
+
+describe.each<[string, Wrap]>([
+  ...KEEPING_COOKIES,
   ['a wrapper that copies the session as JSON', copying((data) => JSON.parse(JSON.stringify(data)))],
-  ['a wrapper that does not forward createSession', forwarding],
   ['a wrapper that encodes the session, and uses promises', encoding],
 ])('with %s', (_, wrap) => {
   async function loggedIn(options?: Partial<SessionOptions>) {
@@ -84,9 +103,9 @@ describe.each<[string, Wrap]>([
     return site
   }
 
-  it.each([{ isAbandoned: false }, { isAbandoned: true }])('a slow request does not undo a logout (%o)', async (options) => {
+  it.each(['open', 'abandoned'])('a slow request that is %s does not undo a logout', async (query) => {
     const { visit, visitSlowly } = await loggedIn()
-    await visitSlowly(() => visit('/logout'), options)
+    await visitSlowly(() => visit('/logout'), query)
     expect(await visit('/')).toBe('nobody')
   })
 
