@@ -123,6 +123,10 @@ describe('parseConfig', () => {
     expect(members.map(({ name }) => name)).toEqual(['n3', 'n5'])
   })
 
+  it('names its own flag for BALSA_SECRET, and does not suggest BALSA_INSECURE', () => {
+    expect(parseConfig([], { BALSA_SECRET: 'x' }).warnings).toEqual([expect.stringContaining('--peer-secret-file')])
+  })
+
   it('warns about a misspelt variable, an even member count and a short election timeout', () => {
     const two = ['--name=n1', '--initial-cluster=n1=127.0.0.1:2380,n2=127.0.0.1:2480', '--election-timeout=200']
     const forBalsactl = { BALSA_ENDPOINTS: 'a:2379', BALSA_USER: 'root', BALSA_PASSWORD: 'secret' }

@@ -52,6 +52,8 @@ function fromEnvironment(environment: Environment, prefix: 'ETCD_' | 'BALSA_', w
     const name = NEW_NAMES.get(written) ?? written
     if (name !== written) settings.unshift({ name, text, source })
     else if (isFlagName(name) || (prefix === 'ETCD_' && foreignFlag(name) !== null)) settings.push({ name, text, source })
+    // The nearest name would be BALSA_INSECURE.
+    else if (source === 'BALSA_SECRET') warnings.push('balsad does not read BALSA_SECRET: give it a secret with --peer-secret-file')
     // Do not warn about the NAME_PORT and NAME_SERVICE variables that Kubernetes adds for every Service.
     else if (!VARIABLES_OF_BALSACTL.includes(source) && !/_(?:PORT|SERVICE)(?:_|$)/.test(source)) {
       const meant = nearest(
