@@ -62,8 +62,8 @@ export class ExpressSessionStore extends Store {
   /** Called by express-session with the result of `get`. */
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
     watchEnd(request)
-    this.#readers.claim(request)
     const session = super.createSession(request, stored)
+    this.#readers.claim(request)
     // oxlint-disable-next-line typescript/no-deprecated -- only setting `expires` is deprecated.
     this.#sessions.link(session, stored, session.cookie.expires)
     return session

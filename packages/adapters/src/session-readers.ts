@@ -19,6 +19,8 @@ interface WithCookie {
 
 interface Read {
   readonly id: string
+  /** The request's session just after the read. `session.destroy` takes it from the request before it calls the store. */
+  readonly session: object | undefined
   /** The request's session when this process destroyed the id. Any other one has been generated since, as `genid` may repeat an id. */
   readonly destroyed?: object | undefined
 }
@@ -36,8 +38,8 @@ export class SessionReaders {
   /** For each id, how many of its readers have lost their client and may still be running. They count until they are garbage. */
   readonly #abandoned = new Map<string, number>()
   readonly #collected = new FinalizationRegistry<string>((id) => this.#countAbandoned(id, -1))
-  /** The session that `deliver` is passing on, until it is recorded, and its request if `claim` has named it. */
-  #delivered: { readonly id: string; readonly stored: WithCookie; request?: SessionRequest } | null = null
+  /** The session that `deliver` is passing on, until it is recorded. */
+  #delivered: { readonly id: string; readonly stored: WithCookie } | null = null
 
   /** Runs the callback of a read. Without a wrapper it calls `claim`, which saves the search for the request. */
   deliver(id: string, stored: WithCookie, callback?: () => void): void {
@@ -49,14 +51,15 @@ export class SessionReaders {
     }
   }
 
+  /** Call it when `request` has got its session. */
   claim(request: SessionRequest): void {
-    if (this.#delivered !== null && this.#delivered.id === request.sessionID) this.#delivered.request ??= request
+    if (this.#delivered?.id === request.sessionID) this.#recordDelivered(request)
   }
 
   record(id: string, requests: readonly SessionRequest[]): void {
     for (const request of requests) {
       if (this.#reads.get(request) === undefined) this.#watchClient(request)
-      this.#reads.set(request, { id })
+      this.#reads.set(request, { id, session: request.session })
     }
   }
 
@@ -64,7 +67,7 @@ export class SessionReaders {
     this.#recordDelivered()
     for (const request of requestsWith(id)) {
       const read = this.#reads.get(request)
-      if (read?.id === id) this.#reads.set(request, { id, destroyed: read.destroyed ?? request.session })
+      if (read?.id === id) this.#reads.set(request, { ...read, destroyed: read.destroyed ?? request.session ?? read.session })
     }
   }
 
@@ -80,9 +83,9 @@ export class SessionReaders {
     return read?.id === id && (read.destroyed === undefined || read.destroyed === request.session)
   }
 
-  #recordDelivered(): void {
+  #recordDelivered(request?: SessionRequest): void {
     if (this.#delivered === null) return
-    const { id, stored, request } = this.#delivered
+    const { id, stored } = this.#delivered
     this.#delivered = null
     // `createSession` has replaced the cookie of `stored` with the object that the request's session has. No caller of `get` has that.
     if (stored.cookie instanceof Cookie) this.#cookieIds.set(stored.cookie, id)
@@ -98,7 +101,8 @@ export class SessionReaders {
       this.#collected.register(request, read.id)
     }
     if (response?.closed === true) onClose()
-    else response?.once('close', onClose)
+    // The application's own listener may end the response, and with that save the session.
+    else response?.prependOnceListener('close', onClose)
   }
 
   #countAbandoned(id: string, change: number): void {

@@ -46,6 +46,18 @@ async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
       response.end()
     })
   })
+  app.get('/switch/:user', (request, response) => {
+    request.session.destroy(() => {
+      request.sessionStore.generate(request)
+      Object.assign(request.session, { user: request.params.user })
+      response.end()
+    })
+  })
+  app.get('/stream', (request, response) => {
+    Object.assign(request.session, { user: 'changed' })
+    response.on('close', () => request.session.save(() => slow.saved.resolve())).write('event')
+    slow.began.resolve()
+  })
   app.get('/slow', async (request, response) => {
     if (request.query['ended'] !== undefined) response.end()
     slow.began.resolve()
@@ -74,7 +86,16 @@ async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
     slow.mayEnd.resolve()
     await Promise.all([visiting, slow.saved.promise])
   }
-  return { visit, visitSlowly }
+  /** Opens an event stream whose handler saves the session when the client leaves, which it does after `meanwhile`. */
+  async function stream(meanwhile: () => Promise<unknown>): Promise<void> {
+    const controller = new AbortController()
+    const visiting = visit('/stream', controller.signal).catch(() => undefined)
+    await slow.began.promise
+    await meanwhile()
+    controller.abort()
+    await Promise.all([visiting, slow.saved.promise])
+  }
+  return { visit, visitSlowly, stream }
 }
 
 const KEEPING_COOKIES: [string, Wrap][] = [
@@ -109,6 +130,12 @@ describe.each<[string, Wrap]>([
     expect(await visit('/')).toBe('nobody')
   })
 
+  it('the end of an event stream does not undo a logout', async () => {
+    const { visit, stream } = await loggedIn()
+    await stream(() => visit('/logout'))
+    expect(await visit('/')).toBe('nobody')
+  })
+
   it('a slow request changes a session that goes on', async () => {
     const { visit, visitSlowly } = await loggedIn()
     await visitSlowly(() => visit('/'))
@@ -123,6 +150,13 @@ describe.each<[string, Wrap]>([
     await visit('/login/cy')
     expect(await visit('/')).toBe('cy')
   })
+})
+
+it('stores a session that a request generates under the id that it has destroyed', async () => {
+  const { visit } = await siteWith(new ExpressSessionStore(await openStore()), { genid: () => 'always' })
+  await visit('/login/ann')
+  await visit('/switch/bob')
+  expect(await visit('/')).toBe('bob')
 })
 
 it('stores a session that a wrapper has read from another store', async () => {
