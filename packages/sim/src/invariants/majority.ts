@@ -27,6 +27,8 @@ const BOUND_MS = 60_000
 const BOUND_TIMEOUTS = 60
 /** A leader allows a starved connection a second for each KB in flight. This covers a full window of the workloads' writes. */
 const STARVED_MS = 300_000
+/** A distant member receives one window of a snapshot in each round trip, which for the smallest is little over 1 KB a second. */
+const SMALL_WINDOW = { bytes: 1000, transferMs: 300_000 }
 /** A lock's TTL in attempt timeouts, as with the defaults of 10 s and 500 ms. */
 const TTL_ATTEMPTS = 20
 const MIN_ATTEMPT_MS = 150
@@ -80,7 +82,9 @@ class MajorityPhase {
   }
 
   get #boundMs(): number {
-    return BOUND_MS + BOUND_TIMEOUTS * this.#nemesis.plan.core.electionTimeoutMs + (this.#faults.includes('starved') ? STARVED_MS : 0)
+    const { electionTimeoutMs, snapshotWindowBytes = Infinity } = this.#nemesis.plan.core
+    const transferMs = this.#has('distant') && snapshotWindowBytes < SMALL_WINDOW.bytes ? SMALL_WINDOW.transferMs : 0
+    return BOUND_MS + BOUND_TIMEOUTS * electionTimeoutMs + transferMs + (this.#faults.includes('starved') ? STARVED_MS : 0)
   }
 
   /** The leader of the highest term. */
