@@ -99,7 +99,10 @@ export async function run({ cluster, checks, directory }) {
   })
   await checks.check('etcd3 of npm', async () => {
     await writeFile(join(directory, 'tls.mjs'), NODE)
-    equal((await execute(process.execPath, ['tls.mjs', endpoint, ca, cert, key], { cwd: directory })).out, '1\n')
+    // grpc-js passes its host as the TLS server name, and Node.js refuses an IP address there, also for etcd.
+    const named = endpoint.replace('127.0.0.1', 'localhost')
+    const { out, err } = await execute(process.execPath, ['tls.mjs', named, ca, cert, key], { cwd: directory })
+    equal(out || err, '1\n')
   })
   await checks.check('etcd3 of Python', async () => {
     const { out, err } = await execute(PYTHON, ['-c', PYTHON_PROGRAM, endpoint, ca, cert, key])
