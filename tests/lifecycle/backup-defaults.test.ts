@@ -63,6 +63,13 @@ describe('a restore', () => {
     expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => a - b))
   })
 
+  it('gives a sole member another cluster id each time', async () => {
+    const { restore } = await backedUp()
+    const [first, second] = [JSON.parse((await restore('first')).out), JSON.parse((await restore('second')).out)]
+    expect(first.clusterId).toMatch(/^[0-9a-f]+$/)
+    expect(second.clusterId).not.toBe(first.clusterId)
+  })
+
   it('repeats no fencing token if an old directory is recovered after it', async () => {
     const { path, restore } = await backedUp()
     await restore('stale', '--bump-revision=0')

@@ -216,7 +216,7 @@ function addSnapshots(program: Command, io: Io, choose: Choose): void {
     .option('--name <name>', 'member name (default: default)')
     .option('--data-dir <directory>', 'directory to create (default: NAME.balsa)')
     .option('--initial-cluster <name=url,...>', 'all members of the new cluster, as for balsad (default: only this one)')
-    .option('--initial-cluster-token <token>', 'must match on all members (default: derived from the backup)')
+    .option('--initial-cluster-token <token>', 'must match on all members (default: derived from the backup, or random for one member)')
     .option('--initial-advertise-peer-urls <url>', "this member's peer URL (default: from --initial-cluster)")
     .option('--bump-revision <n>', 'add n to the revision and compact; n must exceed the lost revisions (default: by the clock)')
     .option('--mark-compacted', 'compact even with --bump-revision 0')
