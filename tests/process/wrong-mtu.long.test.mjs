@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { currentEtcd } from '../compat/programs.mjs'
-import { PREVIOUS, releasedBuild } from '../release/released-build.mjs'
+import { clusterVersionOf, PREVIOUS, releasedBuild } from '../release/released-build.mjs'
 import { BALSAD, sleep, until } from '../support/local-cluster.mjs'
 import { scratch } from './deployment.mjs'
 import { skip, startCluster } from './wrong-mtu.mjs'
@@ -21,7 +21,9 @@ test("reports how etcd fares when the leader's large packets are dropped", { ski
 })
 
 test(`a healthy leader stays beside a follower with a wrong MTU, in a cluster with a member of ${PREVIOUS}`, { skip }, async (t) => {
-  const commands = [CURRENT, CURRENT, [process.execPath, releasedBuild().balsad, '--insecure']]
+  // Otherwise two members that elect a leader before the third has connected would start the new cluster at their own version.
+  const held = [...CURRENT, `--max-cluster-version=${clusterVersionOf(PREVIOUS)}`]
+  const commands = [held, held, [process.execPath, releasedBuild().balsad, '--insecure']]
   const { leader, follower, put, status, dropLarge } = await startCluster(scratch(t), commands)
   const before = await status(leader)
   await dropLarge(follower)
