@@ -58,13 +58,19 @@ async function start() {
   await cluster.ready(member)
 }
 
-/** @param {number} revision the revision that the next write must get */
-async function expectBumped(revision) {
+/** The revision that docs/backup.md gives for this moment. */
+const clockRevision = () => (Date.now() - Date.UTC(2026, 0)) * 100
+
+/** Checks the revision at which the member has started, and returns the next. @param {number} least @param {number} most */
+async function expectBumped(least, most) {
+  const revision = Number((await call('maintenance/status', {})).header.revision) + 1
+  assert.ok(revision > least && revision <= most + 1, `revision ${revision} follows one from ${least} to ${most}`)
   const store = await connect({ endpoints: cluster.endpoints })
   try {
     assert.equal((await store.get('a'))?.modRevision, 2)
     await assert.rejects(store.get('a', { revision: revision - 2 }), { code: 'COMPACTED' })
     assert.equal((await store.put('b', '1')).revision, revision)
+    return revision
   } finally {
     await store.close()
   }
@@ -76,15 +82,16 @@ test('restore and recover raise the revision, and treat earlier revisions as com
   await documented('snapshot status')
   await cluster.kill(member)
   rmSync(member.dataDir, { recursive: true })
+  const beforeRestore = clockRevision()
   await documented('restore backup.snapshot', ...initialCluster)
   await start()
-  await expectBumped(1_000_000_003)
+  const restored = await expectBumped(beforeRestore, clockRevision())
   const { clusterId } = await cluster.status(member)
   await cluster.kill(member)
   await documented('--dry-run', '--force')
   await documented('n3.balsa\n', '--force', '--yes', clusterId)
   await start()
-  await expectBumped(2_000_000_004)
+  await expectBumped(restored + 1_000_000, Math.max(restored + 1_000_000, clockRevision()))
 })
 
 test('a TTL request for a lease adds nothing to the log', async () => {
@@ -111,6 +118,7 @@ test('the users of an etcd snapshot log in and keep their permissions', async ()
   await cluster.kill(member)
   rmSync(member.dataDir, { recursive: true })
   writeFileSync(join(directory, 'etcd.db'), gunzipSync(readFileSync(join(root, 'packages/node/src/restore/testdata/etcd.db.gz'))))
+  const beforeRestore = clockRevision()
   await documented('restore etcd.db', ...initialCluster)
   await start()
   for (const login of [
@@ -120,7 +128,8 @@ test('the users of an etcd snapshot log in and keep their permissions', async ()
     assert.match((await call('auth/authenticate', login)).message, /authentication failed/)
   const { token } = await call('auth/authenticate', { name: 'app', password: 'pässword' })
   const { header, prev_kv } = await call('kv/put', { key: btoa('app/a'), prev_kv: true }, token)
-  assert.deepEqual([header.revision, prev_kv.mod_revision, prev_kv.version], ['1000000013', '7', '3'])
+  assert.ok(Number(header.revision) > beforeRestore && Number(header.revision) <= clockRevision(), header.revision)
+  assert.deepEqual([prev_kv.mod_revision, prev_kv.version], ['7', '3'])
   assert.match((await call('kv/put', { key: btoa('large') }, token)).message, /permission denied/)
   const rotated = await cluster.balsactl(['auth', 'enable', '--user', 'root:root-password'])
   assert.equal(rotated.code, 0, rotated.err)
