@@ -23,6 +23,7 @@ const heldOutputs = new WeakMap<Duplex, HeldOutput>()
 /** Arrays, because the tables that a busy Set discards keep its former members alive (see NumberMap). */
 const openResponses = new Map<Duplex, ServerResponse[]>()
 const responsesOfRequests = hiddenField<IncomingMessage, ServerResponse>()
+const abandonListeners = hiddenField<IncomingMessage, readonly (() => void)[]>()
 const trackedServers = new WeakSet<Server>()
 let isTracking = false
 
@@ -51,7 +52,10 @@ function track(output: Duplex, response: ServerResponse): void {
   responses.push(response)
   openResponses.set(output, responses)
   responsesOfRequests.set(response.req, response)
-  response.once('close', () => responses.splice(responses.indexOf(response), 1))
+  response.once('close', () => {
+    responses.splice(responses.indexOf(response), 1)
+    if (!response.writableEnded) for (const listener of abandonListeners.get(response.req) ?? []) listener()
+  })
 }
 
 /** Starts to record the open responses of this process, because the libraries do not tell a store which request destroys a session. */
@@ -74,8 +78,7 @@ export function trackResponses(): void {
 
 /** Like `holdResponse`, for each open response that `matches`. */
 export function holdResponses(matches: (response: ServerResponse) => boolean, write: Promise<unknown>, ifFailed?: IfFailed): void {
-  for (const responses of openResponses.values())
-    for (const response of responses) if (matches(response)) holdResponse(response.req, write, ifFailed)
+  for (const request of findRequests(matches)) holdResponse(request, write, ifFailed)
 }
 
 /** Returns the requests of the open responses that `matches`. */
@@ -87,3 +90,13 @@ export function findRequests(matches: (response: ServerResponse) => boolean): In
 
 /** Returns undefined for a WebSocket, and for a request that has no connection. */
 export const responseOf = (request: IncomingMessage): ServerResponse | undefined => responsesOfRequests.get(request)
+
+/**
+ * Calls `listener` if the client leaves, or has left, before the response has ended. It runs before the application's listeners for `close`,
+ * which may save the session. It is not one of them, because Node.js prints a warning for the eleventh.
+ */
+export function whenAbandoned(request: IncomingMessage, listener: () => void): void {
+  const response = responseOf(request)
+  if (response?.closed !== true) abandonListeners.set(request, [...(abandonListeners.get(request) ?? []), listener])
+  else if (!response.writableEnded) listener()
+}

@@ -8,7 +8,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Cookie } from 'express-session'
-import { findRequests, responseOf } from './held-responses.js'
+import { findRequests, whenAbandoned } from './held-responses.js'
 import { hiddenField } from './hidden-field.js'
 
 export type SessionRequest = IncomingMessage & { readonly sessionID?: string; readonly session?: object | undefined }
@@ -58,8 +58,9 @@ export class SessionReaders {
 
   record(id: string, requests: readonly SessionRequest[]): void {
     for (const request of requests) {
-      if (this.#reads.get(request) === undefined) this.#watchClient(request)
+      const isFirst = this.#reads.get(request) === undefined
       this.#reads.set(request, { id, session: request.session })
+      if (isFirst) whenAbandoned(request, () => this.#recordAbandoned(request))
     }
   }
 
@@ -92,17 +93,11 @@ export class SessionReaders {
     this.record(id, request === undefined ? requestsWith(id) : [request])
   }
 
-  #watchClient(request: SessionRequest): void {
-    const response = responseOf(request)
-    const onClose = (): void => {
-      const read = this.#reads.get(request)
-      if (response?.writableEnded !== false || read === undefined) return
-      this.#countAbandoned(read.id, 1)
-      this.#collected.register(request, read.id)
-    }
-    if (response?.closed === true) onClose()
-    // The application's own listener may end the response, and with that save the session.
-    else response?.prependOnceListener('close', onClose)
+  #recordAbandoned(request: SessionRequest): void {
+    const read = this.#reads.get(request)
+    if (read === undefined) return
+    this.#countAbandoned(read.id, 1)
+    this.#collected.register(request, read.id)
   }
 
   #countAbandoned(id: string, change: number): void {

@@ -37,7 +37,13 @@ const encoding: Wrap = (adapter) =>
 
 async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
   const slow = { began: Promise.withResolvers<void>(), mayEnd: Promise.withResolvers<void>(), saved: Promise.withResolvers<void>() }
-  const app = express().use(session({ secret: 's'.repeat(32), resave: false, saveUninitialized: false, store, ...options }))
+  const app = express()
+  app.use('/slow', (request, response, next) => {
+    if (request.query['gone'] === undefined) next()
+    else response.once('close', () => setImmediate(next)).destroy()
+  })
+  app.use(session({ secret: 's'.repeat(32), resave: false, saveUninitialized: false, store, ...options }))
+  app.get('/listeners', (_, response) => void response.send(String(response.listenerCount('close'))))
   app.get('/', (request, response) => void response.send(Reflect.get(request.session, 'user') ?? 'nobody'))
   app.get('/logout', (request, response) => void request.session.destroy(() => response.end()))
   app.get('/login/:user', (request, response) => {
@@ -150,6 +156,22 @@ describe.each<[string, Wrap]>([
     await visit('/login/cy')
     expect(await visit('/')).toBe('cy')
   })
+})
+
+it('a request whose client left before the session was read does not undo a logout through a deep copy', async () => {
+  const { visit, visitSlowly } = await siteWith(
+    copying((data) => JSON.parse(JSON.stringify(data)))(new ExpressSessionStore(await openStore())),
+  )
+  await visit('/login/ann')
+  await visitSlowly(() => visit('/logout'), 'gone')
+  expect(await visit('/')).toBe('nobody')
+})
+
+it('reading a session adds no listener to the response, where the eleventh would print a warning', async () => {
+  const { visit } = await siteWith(new ExpressSessionStore(await openStore()))
+  const withoutSession = await visit('/listeners')
+  await visit('/login/ann')
+  expect(await visit('/listeners')).toBe(withoutSession)
 })
 
 it('stores a session that a request generates under the id that it has destroyed', async () => {
