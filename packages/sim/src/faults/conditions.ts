@@ -30,7 +30,7 @@ export function noticedWithinMs(plan: Plan): number {
 /** These delays exceed the thresholds for slowness, unless the election timeout is so short that elections would then fail. */
 const syncMs = (plan: Plan): number => Math.min(1.2 * slownessOf(plan).slowDiskMs, 0.5 * plan.core.electionTimeoutMs)
 const blockedMs = (plan: Plan): number => Math.min(3 * slownessOf(plan).slowTimerMs, 0.6 * plan.core.electionTimeoutMs)
-const distanceMs = (plan: Plan): number => 0.1 * plan.core.electionTimeoutMs
+export const distanceMs = (plan: Plan): number => 0.1 * plan.core.electionTimeoutMs
 
 /** Runs `step` now, and again after each pause that it returns, until the returned function is called. */
 export function repeat(arena: Arena, step: () => number): () => void {

@@ -10,7 +10,7 @@ import type { ClientOptions } from '@balsa/client/internal'
 import { BalsaError, type Configuration } from '@balsa/raft'
 import { messageOf } from '@balsa/util/internal'
 import { bytesOf } from '../clients/direct-client.js'
-import { CONDITIONS, type ConditionName, noticedWithinMs, repeat, slownessOf } from '../faults/conditions.js'
+import { CONDITIONS, type ConditionName, distanceMs, noticedWithinMs, repeat, slownessOf } from '../faults/conditions.js'
 import { CRASH_LOOP_MS, LASTING_FAULTS, type LastingFaultName } from '../faults/lasting-faults.js'
 import { type Roles, pickRoles } from '../faults/majority-roles.js'
 import type { Nemesis } from '../faults/nemesis.js'
@@ -27,8 +27,6 @@ const BOUND_MS = 60_000
 const BOUND_TIMEOUTS = 60
 /** A leader allows a starved connection a second for each KB in flight. This covers a full window of the workloads' writes. */
 const STARVED_MS = 300_000
-/** A distant member receives one window of a snapshot in each round trip, which for the smallest is little over 1 KB a second. */
-const SMALL_WINDOW = { bytes: 1000, transferMs: 300_000 }
 /** A lock's TTL in attempt timeouts, as with the defaults of 10 s and 500 ms. */
 const TTL_ATTEMPTS = 20
 const MIN_ATTEMPT_MS = 150
@@ -55,6 +53,7 @@ class MajorityPhase {
   readonly #client: Client
   readonly #attemptMs: number
   readonly #faults: LastingFaultName[] = []
+  #largestSnapshotBytes = 0
 
   constructor(nemesis: Nemesis, { minority, conditions }: Roles, { members, elections, clientOptions }: Surroundings) {
     this.#nemesis = nemesis
@@ -81,9 +80,14 @@ class MajorityPhase {
     return TTL_ATTEMPTS * this.#attemptMs
   }
 
-  get #boundMs(): number {
-    const { electionTimeoutMs, snapshotWindowBytes = Infinity } = this.#nemesis.plan.core
-    const transferMs = this.#has('distant') && snapshotWindowBytes < SMALL_WINDOW.bytes ? SMALL_WINDOW.transferMs : 0
+  /** Returns how long a step may take. A distant member needs a round trip for each window of a snapshot, and is allowed two. */
+  #boundMs(): number {
+    const { plan } = this.#nemesis
+    const { electionTimeoutMs, snapshotWindowBytes = Infinity } = plan.core
+    const transfers = this.#leader?.life?.core?.peers().map(({ snapshot }) => snapshot?.sizeBytes ?? 0) ?? []
+    this.#largestSnapshotBytes = Math.max(this.#largestSnapshotBytes, ...transfers)
+    const roundTripMs = this.#has('distant') ? 2 * distanceMs(plan) : 0
+    const transferMs = 2 * roundTripMs * Math.ceil(this.#largestSnapshotBytes / snapshotWindowBytes)
     return BOUND_MS + BOUND_TIMEOUTS * electionTimeoutMs + transferMs + (this.#faults.includes('starved') ? STARVED_MS : 0)
   }
 
@@ -167,11 +171,12 @@ class MajorityPhase {
     const maxChanges = this.#configuration?.members.length ?? this.#world.members.length
     const isPeriodic = this.#faults.some((name) => PERIODIC.includes(name))
     const hasChanged = (): boolean => term === undefined || this.#leader?.life?.core?.term !== term
-    const untilMs = this.#world.nowMs + this.#boundMs + maxChanges * pauseMs
+    const settlesFromMs = this.#world.nowMs + maxChanges * pauseMs
     while (await holdsWithin(this.#world, steadyMs, () => hasChanged() || held.signal.aborted)) {
       if (isCaughtUp && !hasChanged() && this.#majority.some((member) => member === this.#leader))
         violate(this.#world, 'majority-keeps-locks', this.#explain(`keep a held lock (${messageOf(held.signal.reason)})`))
-      if (this.#world.nowMs > untilMs) violate(this.#world, 'majority-settles', this.#explain(`keep one leader for ${steadyMs} ms`))
+      if (this.#world.nowMs > settlesFromMs + this.#boundMs())
+        violate(this.#world, 'majority-settles', this.#explain(`keep one leader for ${steadyMs} ms`))
       if (!isPeriodic && this.#elections.terms - termsBefore > maxChanges)
         violate(this.#world, 'majority-settles', this.#explain(`settle within ${maxChanges} changes of leader`))
       held.release().catch(() => undefined)
@@ -284,14 +289,14 @@ class MajorityPhase {
 
   /** Repeats the attempt until it succeeds. Advances the world. */
   async #eventually<Value>(what: string, attempt: () => Promise<Value>): Promise<Value> {
-    const untilMs = this.#world.nowMs + this.#boundMs
+    const startMs = this.#world.nowMs
     for (;;) {
       // An application can make a call only while its event loop runs.
       await holdsWithin(this.#world, this.#attemptMs, () => this.#majority.every(({ life }) => life?.paused !== true))
       const outcome = await outcomeWithin(this.#world, 2 * this.#ttlMs, attempt())
       if (outcome.state === 'fulfilled') return outcome.value as Value
-      if (this.#world.nowMs > untilMs)
-        violate(this.#world, 'majority-serves', this.#explain(`${what} within ${this.#boundMs} ms (${outcome.describe()})`))
+      if (this.#world.nowMs > startMs + this.#boundMs())
+        violate(this.#world, 'majority-serves', this.#explain(`${what} within ${this.#boundMs()} ms (${outcome.describe()})`))
       await holdsWithin(this.#world, this.#attemptMs, () => false)
     }
   }
