@@ -103,6 +103,8 @@ export class ProposalTable<Result> {
   #unanswered = 0
   #nextRef = 1
   readonly #accepted = new NumberMap<PendingProposal<Result>>()
+  /** The arguments of `addFirst`, if the core has refused that command. */
+  #refusedFirst: { readonly term: Term; readonly commandOf: () => Uint8Array | null } | null = null
 
   constructor(limits: ProposalLimits, guards: CallGuards, outbound = () => 0) {
     this.#outbound = outbound
@@ -154,10 +156,22 @@ export class ProposalTable<Result> {
     this.#queued++
   }
 
-  /** Queues a command ahead of all others, with no caller. */
-  addFirst(payload: Uint8Array): void {
-    this.#queue.unshift(new PendingProposal<Result>(this, payload, ignore, ignore, null))
+  /** Queues a leader's first command ahead of all others, with no caller. */
+  addFirst(term: Term, commandOf: () => Uint8Array | null): void {
+    this.#refusedFirst = null
+    const payload = commandOf()
+    if (payload === null) return
+    const onRejected = (): void => {
+      if (proposal.index === ZERO_INDEX) this.#refusedFirst = { term, commandOf }
+    }
+    const proposal = new PendingProposal<Result>(this, payload, ignore, onRejected, null)
+    this.#queue.unshift(proposal)
     this.#queued++
+  }
+
+  /** Queues the first command of `term` again if it was refused, as during a handover that then failed. Must precede every `take`. */
+  repeatFirst(term: Term): void {
+    if (this.#refusedFirst?.term === term) this.addFirst(term, this.#refusedFirst.commandOf)
   }
 
   /** Refuses queued commands that were forwarded for another term. Must precede every `take`. */
