@@ -92,8 +92,8 @@ export function findRequests(matches: (response: ServerResponse) => boolean): In
 export const responseOf = (request: IncomingMessage): ServerResponse | undefined => responsesOfRequests.get(request)
 
 /**
- * Calls `listener` if the client leaves, or has left, before the response has ended. It runs before the application's listeners for `close`,
- * which may save the session. It is not one of them, because Node.js prints a warning for the eleventh.
+ * Calls `listener` if the client leaves, or has left, before the response has ended. It runs before the application's listeners for
+ * `close`, which may save the session. It is not one of them, because Node.js prints a warning for the eleventh.
  */
 export function whenAbandoned(request: IncomingMessage, listener: () => void): void {
   const response = responseOf(request)

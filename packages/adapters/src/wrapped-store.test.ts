@@ -40,7 +40,7 @@ async function siteWith(store: Store, options: Partial<SessionOptions> = {}) {
   const app = express()
   app.use('/slow', (request, response, next) => {
     if (request.query['gone'] === undefined) next()
-    else response.once('close', () => setImmediate(next)).destroy()
+    else response.once('close', () => setImmediate(() => next())).destroy()
   })
   app.use(session({ secret: 's'.repeat(32), resave: false, saveUninitialized: false, store, ...options }))
   app.get('/listeners', (_, response) => void response.send(String(response.listenerCount('close'))))
