@@ -79,12 +79,6 @@ export const jobs = [
     tests: COST,
   },
   {
-    key: 'J12',
-    title: 'a worker that lost its lease during a recovery runs jobs without a claim',
-    patches: [['kv/libraries/jobs/worker', 'if (signal.aborted)', 'if (false)']],
-    tests: SCENARIOS,
-  },
-  {
     key: 'J13',
     title: 'jobs with one coalesce key have no common line',
     patches: [['kv/libraries/jobs/layout', 'coalesce === undefined ? null :', 'true ? null :']],

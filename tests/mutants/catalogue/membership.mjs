@@ -38,6 +38,7 @@ export const membership = [
       ],
     ],
     swarm: ['churn', 'deposed', 'membership'],
+    tests: ['packages/raft/src/core/restarted-quorum.test.ts'],
   },
   {
     key: 'D4',

@@ -70,6 +70,7 @@ export const repair = [
     title: 'a session of replicate() applies a retried command again',
     patches: [
       ['raft/replica/sessions/session-table', 'session.applied.get(sequence) ?? ', ''],
+      ['raft/replica/sessions/session-table', 'session?.applied.get(sequence) === undefined', 'true'],
       ['raft/replica/sessions/session-table', 'commands?.get(sequence) === undefined', 'true'],
     ],
     swarm: ['replicated'],

@@ -27,7 +27,13 @@ export const sessions = [
   {
     key: 'SA4',
     title: 'the renewal of a session that is gone stores it again',
-    patches: [['adapters/sessions', "=== false)\n                return 'gone'", '=== false) return this.#put(keys, write, read.json)']],
+    patches: [
+      [
+        'adapters/sessions',
+        "=== false)\n                return 'gone'",
+        '=== false) return this.#put(keys, { ...write, mayCreate: true }, read.json)',
+      ],
+    ],
     tests: SESSIONS,
   },
   {

@@ -123,7 +123,7 @@ describe('while an update keeps losing', () => {
     contend('k')
     contend('j', 200)
     const calls = [store.update('k', add('a')), store.update('j', add('a')), store.put('j', 'old', { lease }), store.revokeLease(lease)]
-    await clock.settled(Promise.all([...calls, store.append('j', 'new')]))
+    await clock.settled(Promise.all([...calls, nextRun().then(() => store.append('j', 'new'))]))
     expect(await text('j')).toBe('new')
   })
 
