@@ -38,7 +38,7 @@ export default {
   workspaces: {
     '.': {
       entry: [
-        'scripts/*.mjs',
+        'scripts/*.{mjs,ts}',
         'tests/mutants/*.mjs',
         'tests/compat/runtime-smoke.mjs',
         'tests/compat/containers/buyers.mjs',
@@ -49,9 +49,9 @@ export default {
         'tests/release/workloads/{measure,measure-busy,measure-hopeless,measure-steady}.mjs',
         'tests/process/hung-disk-program.mjs',
         'tests/process/takeover-worker.mjs',
-        'bench/load/app-calls.mjs',
-        'bench/load/job-app.mjs',
-        'bench/load/{groups-member,replica-member,single-app}.mjs',
+        'bench/load/app-calls.ts',
+        'bench/load/job-app.ts',
+        'bench/load/{groups-member,replica-member,single-app}.ts',
         'bench/*.{ts,mjs}',
         'tests/**/*.test.{ts,mjs}',
       ],

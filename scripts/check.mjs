@@ -10,7 +10,7 @@ import { configuration, sources } from './sources.mjs'
 /** @type {Record<string, readonly (readonly string[])[]>} */
 const parts = {
   types: [
-    [process.execPath, 'scripts/build.mjs'],
+    [process.execPath, 'scripts/build.ts'],
     [tool('tsc'), '-p', 'tsconfig.check.json'],
     [tool('tsc'), '-p', 'packages/console'],
     [tool('tsc'), '-p', 'packages/playground'],
@@ -18,7 +18,7 @@ const parts = {
   lint: [[tool('oxlint'), '--type-aware', '--deny-warnings', ...sources]],
   format: [[tool('biome'), 'format', '--reporter=summary', ...sources, ...configuration]],
   dead: [[tool('knip'), '--no-progress', '--no-config-hints']],
-  package: [[process.execPath, 'scripts/check-package.mjs']],
+  package: [[process.execPath, 'scripts/check-package.ts']],
   tidy: [[tool('vitest'), 'run', '--reporter=dot', 'tests/tidy']],
 }
 

@@ -5,11 +5,11 @@ import { run, tool } from './processes.mjs'
 import { configuration, sources } from './sources.mjs'
 
 const commands = [
-  [process.execPath, 'scripts/layers.mjs'],
+  [process.execPath, 'scripts/layers.ts'],
   [tool('oxlint'), '--type-aware', '--fix', '--quiet', ...sources],
   [tool('biome'), 'format', '--write', ...sources, ...configuration],
-  [process.execPath, 'scripts/docs-errors.mjs'],
-  [process.execPath, 'scripts/version.mjs'],
+  [process.execPath, 'scripts/docs-errors.ts'],
+  [process.execPath, 'scripts/version.ts'],
 ]
 
 // The linter fails when something is left that only a person can mend; the format is written all the same.

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
-import { manifestOf } from './manifest.mjs'
+import { manifestOf } from './manifest.ts'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
 const MODULES = join(root, 'node_modules')

@@ -1,4 +1,4 @@
-// One member of hashicorp/raft for bench/raft.mjs, with the state machine and the load of replica-member.mjs.
+// One member of hashicorp/raft for bench/raft.ts, with the state machine and the load of replica-member.ts.
 package main
 
 import (

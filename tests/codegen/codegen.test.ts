@@ -1,7 +1,7 @@
 /** Tests which input the codec generator rejects, and how it translates names, comments and directives. */
 import { describe, expect, it } from 'vitest'
-import { generate } from '../../scripts/codegen/generate.mjs'
-import { jsonName } from '../../scripts/codegen/model.mjs'
+import { generate } from '../../scripts/codegen/generate.ts'
+import { jsonName } from '../../scripts/codegen/model.ts'
 
 const HEAD = 'syntax = "proto3";\npackage test;\n'
 const files = (body: string, others: Readonly<Record<string, string>> = {}): ReadonlyMap<string, string> =>

@@ -2,7 +2,7 @@
 /** Compares Balsa and its adapters with Valkey and the Redis packages. `REDIS=rows,versions` selects some of PARTS. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { startValkey } from '../../bench/load/valkey.mjs'
+import { startValkey } from '../../bench/load/valkey.ts'
 import { packTarball } from '../support/tarball.mjs'
 import { Project } from './apps/project.mjs'
 import { installed } from './checks.mjs'

@@ -39,8 +39,8 @@ export async function run({ checks, directory }) {
   await check("the README's counter", () => counter(wine, app))
   await check('a shared store, its takeovers and balsactl', () => sharedStore(wine, app))
   await check('balsactl dev, put and get', () => devCluster(wine, app))
-  await check('npm run demo', async () => includes(await wine.node(['scripts/demo.mjs'], checkout, HOUR_MS).succeeds(), 'no SIGSTOP'))
-  await check('npm test', async () => process.stdout.write(await wine.node(['scripts/test.mjs'], checkout, HOUR_MS).succeeds()))
+  await check('npm run demo', async () => includes(await wine.node(['scripts/demo.ts'], checkout, HOUR_MS).succeeds(), 'no SIGSTOP'))
+  await check('npm test', async () => process.stdout.write(await wine.node(['scripts/test.ts'], checkout, HOUR_MS).succeeds()))
 }
 
 /** @param {{ output(): string }} program @param {RegExp} pattern */

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { openStore } from 'balsa'
 import { BALSACTL, until } from '../support/local-cluster.mjs'
-import { chromiumPath, launch } from '../../scripts/playground/browser.mjs'
+import { chromiumPath, launch } from '../../scripts/playground/browser.ts'
 import { HOST, pickPort } from '../support/ports.mjs'
 import { execute } from '../compat/checks.mjs'
 

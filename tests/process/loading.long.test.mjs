@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { hashSync } from 'bcryptjs'
 import { rolldown } from 'rolldown'
 import { WebSocket } from 'ws'
-import { entryPoints } from '../../scripts/bundle.mjs'
+import { entryPoints } from '../../scripts/bundle.ts'
 import { root } from '../../scripts/processes.mjs'
 import { appDirectory } from './apps.mjs'
 

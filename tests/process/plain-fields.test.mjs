@@ -9,7 +9,7 @@ import { ExpressRateLimitStore } from 'balsa/express-rate-limit'
 import { ExpressSessionStore } from 'balsa/express-session'
 import { FastifySessionStore } from 'balsa/fastify-session'
 import { KeyvBalsa } from 'balsa/keyv'
-import { withPlainFields } from '../../scripts/bundle/plain-fields.mjs'
+import { withPlainFields } from '../../scripts/bundle/plain-fields.ts'
 import { root } from '../../scripts/processes.mjs'
 import { appDirectory } from './apps.mjs'
 

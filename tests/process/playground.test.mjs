@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { idle, press } from '../../scripts/playground/browser.mjs'
+import { idle, press } from '../../scripts/playground/browser.ts'
 import { root } from '../../scripts/processes.mjs'
 import { click, playgroundTests, stateOf } from '../support/playground.mjs'
 

@@ -198,9 +198,9 @@ test('balsactl exits quietly when the reader of its pipe closes', async () => {
   await daemon.exited
 })
 
-test('scripts/lab.mjs rejects an unwritable results file before it runs', async () => {
+test('scripts/lab.ts rejects an unwritable results file before it runs', async () => {
   const file = join(directory, 'no-such-folder', 'results.json')
-  const lab = spawn(process.execPath, [join(root, 'scripts/lab.mjs'), '--no-build', '--filter', 'Killed', '--json', file], { env })
+  const lab = spawn(process.execPath, [join(root, 'scripts/lab.ts'), '--no-build', '--filter', 'Killed', '--json', file], { env })
   running.add(lab)
   let [out, err] = ['', '']
   lab.stdout.on('data', (data) => (out += data))

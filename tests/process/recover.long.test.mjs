@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { agreement } from '../../scripts/demo/stage.mjs'
+import { agreement } from '../../scripts/demo/stage.ts'
 import { Journal } from '../support/journal.mjs'
 import { LocalCluster, until } from '../support/local-cluster.mjs'
 

@@ -10,7 +10,7 @@ import { after, before, test } from 'node:test'
 import { execute, succeed } from '../compat/checks.mjs'
 import { until } from '../support/local-cluster.mjs'
 import { pickPort } from '../support/ports.mjs'
-import { deadLinks } from '../../scripts/links.mjs'
+import { deadLinks } from '../../scripts/links.ts'
 import { root, signalGroup, tool } from '../../scripts/processes.mjs'
 
 // Remove npm's variables. Under `npm test` they would point nested npm commands at this checkout.

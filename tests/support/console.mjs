@@ -2,7 +2,7 @@
 /** Runs tests of the web console in one Chromium, each in a context of its own. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { chromiumPath, launch } from '../../scripts/playground/browser.mjs'
+import { chromiumPath, launch } from '../../scripts/playground/browser.ts'
 import { Browser } from '../compat/browser.mjs'
 
 /** Returns a function that defines a test with a fresh tab. An exception in the page fails the test. */

@@ -1,7 +1,7 @@
 /** Runs tests of the playground in one Chromium, each in a context of its own. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { chromiumPath, idle, launch } from '../../scripts/playground/browser.mjs'
+import { chromiumPath, idle, launch } from '../../scripts/playground/browser.ts'
 
 /**
  * Returns a function that defines a browser test. Its body gets a function that opens an address, relative to `url`, in a new tab. Any

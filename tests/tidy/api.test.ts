@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import ts from 'typescript'
 import { expect, it } from 'vitest'
-import { createProgram, entries, exportsOf, isGenerated, membersOf } from '../../scripts/api/surface.mjs'
+import { createProgram, entries, exportsOf, isGenerated, membersOf } from '../../scripts/api/surface.ts'
 
 /** Matches the files whose members need no doc comment, because the type's comment or the file's header describes them. */
 const DESCRIBED_AS_A_WHOLE =

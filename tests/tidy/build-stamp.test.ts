@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { buildIfChanged } from '../../scripts/build-stamp.mjs'
+import { buildIfChanged } from '../../scripts/build-stamp.ts'
 
 let root: string
 const write = (path: string, text: string): void => writeFileSync(join(root, path), text)
@@ -25,7 +25,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(root, { recursive: true }))
 
-it.each(['packages/a/src/a.ts', 'packages/a/dist/a.js', 'scripts/bundle.mjs', 'tsconfig.json'])(
+it.each(['packages/a/src/a.ts', 'packages/a/dist/a.js', 'scripts/bundle.ts', 'tsconfig.json'])(
   'builds again once %s changes',
   async (path) => {
     expect([await builds(), await builds()]).toEqual([true, false])

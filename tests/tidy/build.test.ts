@@ -13,7 +13,7 @@ it('asks for `npm ci`, and compiles nothing, after a pull has added a package', 
   writeFileSync(join(clone, 'package.json'), JSON.stringify({ workspaces: ['packages/added'] }))
   writeFileSync(join(clone, 'packages/added/package.json'), JSON.stringify({ name: '@balsa/added' }))
 
-  const { status, stderr } = spawnSync(process.execPath, [join(clone, 'scripts/build.mjs')], { encoding: 'utf8' })
+  const { status, stderr } = spawnSync(process.execPath, [join(clone, 'scripts/build.ts')], { encoding: 'utf8' })
   expect(stderr).toMatch(/@balsa\/added is not installed\. Run `npm ci`/)
   expect(status).toBe(1)
   expect(readdirSync(join(clone, 'packages/added'))).toEqual(['package.json'])

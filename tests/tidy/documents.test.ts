@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ERROR_FAMILIES } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
-import { documentPath, readCodes, renderErrors, sourcePath } from '../../scripts/docs-errors.mjs'
+import { documentPath, readCodes, renderErrors, sourcePath } from '../../scripts/docs-errors.ts'
 import { repositoryRoot } from './source.js'
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8')

@@ -1,7 +1,7 @@
 /** Generated code is current. */
 import { expect, it } from 'vitest'
-import { generatedFolder, protoFolder, readFolder } from '../../scripts/codegen.mjs'
-import { generate } from '../../scripts/codegen/generate.mjs'
+import { generatedFolder, protoFolder, readFolder } from '../../scripts/codegen.ts'
+import { generate } from '../../scripts/codegen/generate.ts'
 
 it(`${generatedFolder} is what \`npm run codegen\` writes`, () => {
   const expected = generate(readFolder(protoFolder, '.proto'), protoFolder)

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { longSuites } from '../../scripts/suites.mjs'
+import { longSuites } from '../../scripts/suites.ts'
 import { repositoryRoot } from './source.js'
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8')

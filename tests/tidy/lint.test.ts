@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { LINT_FILE, lintRules, PACKAGES } from '../../scripts/layers.mjs'
+import { LINT_FILE, lintRules, PACKAGES } from '../../scripts/layers.ts'
 import { repositoryRoot } from './source.js'
 
 const calls = (count: number): string => 'void 0\n'.repeat(count)

@@ -1,6 +1,6 @@
 /** Checks that a package depends only on lower layers. knip and the compiler then refuse any import that the package has not declared. */
 import { posix } from 'node:path'
-import { PACKAGES } from '../../scripts/layers.mjs'
+import { PACKAGES } from '../../scripts/layers.ts'
 import type { Finding } from './source.js'
 
 export const LAYERS: ReadonlyMap<string, number> = new Map(PACKAGES.map(({ name, layer }) => [name, layer]))

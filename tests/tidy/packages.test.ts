@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { missingOptional } from '../../scripts/complete-lock.mjs'
+import { missingOptional } from '../../scripts/complete-lock.ts'
 import { repositoryRoot } from './source.js'
 
 interface Packed {
@@ -47,7 +47,7 @@ const withScripts = (packages: Readonly<Record<string, LockedPackage>>): readonl
 
 /**
  * Packages that resolve to a private registry or have no integrity hash. Packages of other platforms are exempt: see
- * scripts/complete-lock.mjs.
+ * scripts/complete-lock.ts.
  */
 const unsound = (packages: Readonly<Record<string, LockedPackage>>): readonly string[] =>
   Object.entries(packages).flatMap(([path, { link, resolved, integrity, optional, cpu }]) => {
@@ -85,7 +85,7 @@ describe.each(packed)('package $name', ({ name, files }) => {
   // With `module: commonjs`, TypeScript reads `types` instead of `exports`. That also applies to the packages that these types import.
   it('declares `types` for compilers that do not read `exports`', () => expect(manifest.types).toBe(manifest.exports['.']?.['types']))
 
-  it('builds before it is packed', () => expect(manifest.scripts?.['prepack']?.split(' && ')[0]).toBe('node ../../scripts/build.mjs'))
+  it('builds before it is packed', () => expect(manifest.scripts?.['prepack']?.split(' && ')[0]).toBe('node ../../scripts/build.ts'))
 
   it('has a source file for every entry in `exports`', () => {
     const entries = Object.entries(manifest.exports).filter(([entry]) => entry !== './*' && entry !== './package.json')

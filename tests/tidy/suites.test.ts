@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { resumable, stateOf } from '../../scripts/soak.mjs'
-import { countTap, countVitest, nodeTest, program } from '../../scripts/suite-runners.mjs'
+import { resumable, stateOf } from '../../scripts/soak.ts'
+import { countTap, countVitest, nodeTest, program } from '../../scripts/suite-runners.ts'
 
 const file = (status: string, ...tests: readonly string[]) => ({
   name: 'a.test.ts',

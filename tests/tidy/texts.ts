@@ -1,6 +1,6 @@
 /** Text rules: markers of unfinished work, machine-specific paths, and links in documents. */
 import { posix } from 'node:path'
-import { relativeLinks } from '../../scripts/links.mjs'
+import { relativeLinks } from '../../scripts/links.ts'
 import type { Finding, Source } from './source.js'
 import { hasTests } from './source.js'
 

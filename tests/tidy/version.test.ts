@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LATEST_VERSION, OLDEST_SERVED_VERSION } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
-import { copiedVersions, VERSION } from '../../scripts/version.mjs'
+import { copiedVersions, VERSION } from '../../scripts/version.ts'
 import { clusterVersionOf, commitOf, RELEASES } from '../release/released-build.mjs'
 import { repositoryRoot } from './source.js'
 

@@ -3,7 +3,7 @@
 import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../docs/blocks.mjs'
-import { entryPoints } from '../../../scripts/bundle.mjs'
+import { entryPoints } from '../../../scripts/bundle.ts'
 import { pickPort } from '../../support/ports.mjs'
 import { equal } from '../checks.mjs'
 

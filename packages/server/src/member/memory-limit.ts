@@ -1,6 +1,6 @@
 const MIB = 1024 * 1024
 
-/** What a member's process needs once its store has filled the caches. bench/memory.mjs measures it. */
+/** What a member's process needs once its store has filled the caches. bench/memory.ts measures it. */
 const NEEDED_BYTES = 512 * MIB
 
 /** Returns a warning if the process's container or service allows less memory than a member needs. */

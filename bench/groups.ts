@@ -1,0 +1,146 @@
+// @ts-check
+/**
+ * npm run bench -- groups [options]
+ *
+ * Runs many groups on three hosts, which are processes on loopback with a secret, exactlyOnce and a state machine that counts bytes.
+ * Then compares one busy group among the idle ones with a lone Replica that has the same options. It needs Linux.
+ *
+ *   --groups N       the number of groups (300)
+ *   --busy           run only the comparison, with 41 turns by default
+ *   --only LIST      loads of the busy group, as BYTES:CALLERS
+ *   --rounds N       turns for each load and side (11)
+ *   --turn-ms N      the length of a turn (350)
+ *   --warm-up-ms N   the warm-up for each load and side (2000)
+ */
+import { execFileSync, fork } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { root } from '../scripts/processes.mjs'
+import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
+import { freePorts, HOST } from '../tests/support/ports.mjs'
+import { compare, scratchDirectory } from './load/rotation.ts'
+import { cpuMsOf } from './load/servers.ts'
+
+const IDS = ['a', 'b', 'c']
+const QUIET_MS = 3000
+const IDLE_MS = 5000
+const SETTLE_LIMIT_MS = 45_000
+const flags = readFlags(import.meta.url, {
+  groups: { type: 'string', default: '300' },
+  busy: { type: 'boolean', default: false },
+  only: { type: 'string', default: '256:1,256:64' },
+  rounds: { type: 'string' },
+  'turn-ms': { type: 'string', default: '350' },
+  'warm-up-ms': { type: 'string', default: '2000' },
+})
+if (!flags.only.split(',').every((load) => /^[1-9]\d{0,5}:[1-9]\d{0,3}$/.test(load))) refuse('--only takes loads such as 256:1,256:64')
+const names = Array.from({ length: wholeNumber('groups', flags.groups, 1) }, (_, at) => `tenant-${at}`)
+const directory = scratchDirectory()
+const secret = randomBytes(32).toString('hex')
+
+/** Returns a function that starts one process of a new cluster. @param {'host' | 'lone'} kind */
+async function clusterOf(kind) {
+  const addresses = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
+  return async (/** @type {string} */ id) => {
+    const dataDir = join(directory, `${kind}-${id}`)
+    const child = fork(join(root, 'bench/load/groups-member.ts'), [JSON.stringify({ kind, addresses, id, dataDir, secret })])
+    process.prependListener('exit', () => child.kill('SIGKILL'))
+    child.on('exit', () => child.killed || process.exit(1))
+    await once(child, 'message')
+    /** @param {string} call @param {unknown[]} values @returns {Promise<any>} */
+    const ask = async (call, ...values) => {
+      child.send([call, ...values])
+      return (await once(child, 'message'))[0].result
+    }
+    return { child, pid: child.pid ?? 0, dataDir, ask }
+  }
+}
+
+/** @typedef {Awaited<ReturnType<Awaited<ReturnType<typeof clusterOf>>>>} Member */
+
+/** @param {string} what @param {string} measured */
+const report = (what, measured, target = '') => console.log(`| ${what} | ${measured} | ${target} |`)
+/** @param {number} startMs */
+const since = (startMs) => `${((performance.now() - startMs) / 1000).toFixed(1)} s`
+/** @param {Member} member */
+const descriptorsOf = ({ pid }) => readdirSync(`/proc/${pid}/fd`).length
+/** Counts allocated blocks. @param {Member} member */
+const diskKibOf = ({ dataDir }) => Number.parseInt(execFileSync('du', ['-sk', dataDir], { encoding: 'utf8' }), 10)
+/** @param {Member} member */
+const residentMibOf = ({ pid }) => Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+
+/** @param {string} when @param {readonly Member[]} members */
+async function reportIdle(when, members) {
+  await sleep(QUIET_MS)
+  const before = members.map(({ pid }) => cpuMsOf(pid))
+  await sleep(IDLE_MS)
+  const cores = members.map(({ pid }, at) => (cpuMsOf(pid) - (before[at] ?? 0)) / IDLE_MS)
+  report(`CPU time of each idle host, ${when}`, `${cores.map((share) => share.toFixed(3)).join(', ')} cores`, '0.1')
+  report(`Memory of each idle host, ${when}`, `${members.map((member) => residentMibOf(member).toFixed(0)).join(', ')} MiB`, '300 MiB')
+}
+
+/** Waits a limited time until each group has its preferred leader. Returns each host's number of leaders. @param {Member} member */
+async function settledLeaders(member) {
+  for (const endMs = performance.now() + SETTLE_LIMIT_MS; ; await sleep(500)) {
+    /** @type {{ leader: string | null, hosts: string[] }[]} */
+    const groups = await member.ask('list')
+    if (groups.every(({ leader, hosts }) => leader === hosts[0]) || performance.now() > endMs)
+      return IDS.map((id) => groups.filter(({ leader }) => leader === id).length).join(', ')
+  }
+}
+
+/** @param {readonly Member[]} members @returns {import('./load/rotation.ts').Side} */
+const sideOf = (members) => async (load, ms) => Math.max(...(await Promise.all(members.map(({ ask }) => ask('rate', names[0], load, ms)))))
+
+const startHost = await clusterOf('host')
+const [a, b, c] = await Promise.all([startHost('a'), startHost('b'), startHost('c')])
+
+async function createAll() {
+  await a.ask('create', names)
+  for (const { ask } of [b, c]) await ask('open', names)
+}
+
+/** Returns the hosts that run afterwards. */
+async function measureHosts() {
+  console.log(`| ${names.length} groups on three hosts | Measured | Target |\n|---|---|---|`)
+
+  const empty = { diskKib: diskKibOf(a), descriptors: descriptorsOf(a) }
+  let startMs = performance.now()
+  await createAll()
+  report('Create all', since(startMs))
+  await reportIdle('after the creation', [a, b, c])
+  report('Disk of an empty group', `${((diskKibOf(a) - empty.diskKib) / names.length).toFixed(0)} KiB`, '1 MiB')
+  report('Descriptors of an empty group', ((descriptorsOf(a) - empty.descriptors) / names.length).toFixed(1), '4')
+  report('Leaders on each host', await settledLeaders(a), 'even')
+
+  startMs = performance.now()
+  c.child.kill('SIGKILL')
+  await once(c.child, 'exit')
+  await a.ask('write', names)
+  report('From kill -9 of a host until all groups have written', since(startMs), '5 s')
+
+  startMs = performance.now()
+  const restarted = await startHost('c')
+  await restarted.ask('open', names)
+  report('From its start until all groups are open', since(startMs), '5 s')
+  await restarted.ask('write', names)
+  report('From its start until it has written to all groups', since(startMs))
+  report('Leaders on each host after its return', `${await settledLeaders(a)} after ${since(startMs)}`, 'even')
+  await reportIdle('after the restart', [a, b, restarted])
+  return [a, b, restarted]
+}
+
+if (flags.busy) await createAll().then(() => settledLeaders(a))
+const hosts = flags.busy ? [a, b, c] : await measureHosts()
+const lone = sideOf(await Promise.all(IDS.map(await clusterOf('lone'))))
+while ((await lone('1:1', 10)) === 0) await sleep(100)
+console.log('\nOne busy group beside the idle ones. The target is 0.9.\n')
+const sides = new Map([
+  ['group', sideOf(hosts)],
+  ['lone', lone],
+])
+await compare(sides, [['group', 'lone']], { ...flags, rounds: flags.rounds ?? (flags.busy ? '41' : '11') })
+process.exit()

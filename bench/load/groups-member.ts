@@ -1,0 +1,45 @@
+// @ts-check
+/** One process of bench/groups.ts: a `Host`, or a lone `Replica` with the same options. It responds to each message with one result. */
+import { createRequire } from 'node:module'
+import { byteCounter } from './byte-counter.ts'
+import { rateOf } from './rotation.ts'
+
+const { Host, Replica } = createRequire(import.meta.url)('balsa')
+const CREATORS = 30
+const { kind, addresses, ...given } = JSON.parse(process.argv[2] ?? '')
+const options = { ...given, stateMachine: byteCounter, exactlyOnce: true }
+const opened = await (kind === 'host' ? Host.open({ ...options, hosts: addresses }) : Replica.open({ ...options, members: addresses }))
+
+/** @type {Record<string, (...values: any[]) => Promise<unknown>>} */
+const calls = {
+  /** @param {string[]} names */
+  async create(names) {
+    const queue = names.values()
+    const createAll = async () => {
+      for (const name of queue) await opened.create(name)
+    }
+    await Promise.all(Array.from({ length: CREATORS }, createAll))
+  },
+  /** @param {string[]} names */
+  async open(names) {
+    await Promise.all(names.map((name) => opened.group(name)))
+  },
+  /** @param {string[]} names */
+  async write(names) {
+    await Promise.all(names.map(async (name) => (await opened.group(name)).propose(new Uint8Array(1))))
+  },
+  list: () => opened.list({ stale: true }),
+  /** Returns 0 unless this process leads. @param {string} name @param {string} load @param {number} ms */
+  async rate(name, load, ms) {
+    const replica = kind === 'host' ? await opened.group(name) : opened
+    const [bytes = 0, callers = 0] = load.split(':').map(Number)
+    const command = new Uint8Array(bytes)
+    return replica.role === 'leader' ? rateOf(() => replica.propose(command), callers, ms) : 0
+  },
+}
+
+process.on('message', (/** @type {[string, ...unknown[]]} */ [call, ...values]) => {
+  void calls[call]?.(...values).then((result) => process.send?.({ result }))
+})
+process.on('disconnect', () => process.exit())
+process.send?.({})

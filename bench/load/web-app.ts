@@ -1,0 +1,151 @@
+// @ts-check
+/**
+ * One instance of the application of bench/web.ts. Each page has a rate limit, a session and a cached read, and Socket.IO has rooms.
+ * Its argument describes its backend. It responds to each message with its member's last log index, and its memory.
+ */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
+import { HOST } from '../../tests/support/ports.mjs'
+import { untilDurable } from './valkey.ts'
+
+/**
+ * @typedef {{ kind: 'balsa', from: string, options: object, blockSize?: number, hasMirror?: boolean }} BalsaBackend
+ *   `from` is the built checkout
+ * @typedef {{ kind: 'valkey', endpoint: string, isDurable: boolean }} ValkeyBackend
+ * @typedef {{ backend: BalsaBackend | ValkeyBackend, libraries: string, port: number }} WebApp
+ *   `libraries` is where the frameworks and the Redis packages resolve
+ * @typedef {object} Parts
+ * @property {unknown} sessions
+ * @property {(prefix: string, mayUseBlocks: boolean) => unknown} limits
+ * @property {unknown} adapter
+ * @property {(key: string) => unknown} get
+ * @property {(key: string, value: unknown) => Promise<unknown>} set
+ * @property {() => Promise<number | null>} lastIndex
+ */
+
+const HOUR_MS = 3_600_000
+const TEXT = 'x'.repeat(200)
+
+/** @type {WebApp} */
+const { backend, libraries, port } = JSON.parse(process.argv[2] ?? '{}')
+const load = createRequire(join(libraries, 'package.json'))
+process.on('disconnect', () => process.exit())
+
+/** @param {BalsaBackend} backend @returns {Promise<Parts>} */
+async function balsaParts({ from, options, blockSize, hasMirror }) {
+  const balsa = createRequire(join(from, 'package.json'))
+  const store = await balsa('balsa').openStore(options)
+  const cache = store.namespace('cache/').json()
+  const reader = hasMirror ? await cache.mirror({ prefix: '' }) : cache
+  const { ExpressRateLimitStore } = balsa('balsa/express-rate-limit')
+  return {
+    sessions: new (balsa('balsa/express-session').ExpressSessionStore)(store),
+    limits: (prefix, mayUseBlocks) => new ExpressRateLimitStore(store, mayUseBlocks && blockSize ? { prefix, blockSize } : { prefix }),
+    adapter: balsa('balsa/socket-io').createAdapter(store),
+    get: (key) => reader.get(key),
+    set: (key, value) => cache.put(key, value, { ttlMs: HOUR_MS }),
+    lastIndex: async () => Number(/^balsa_log_last_index\S* (.*)/m.exec(await store.metrics())?.[1]),
+  }
+}
+
+/**
+ * Returns a function that waits until the connection's writes are on the disks of the primary and of a replica. The writes that end during
+ * one wait share the next.
+ * @param {any} connection
+ */
+function barrierOf(connection) {
+  /** @type {Promise<void> | undefined} */
+  let current
+  /** @type {Promise<void> | undefined} */
+  let next
+  return () =>
+    (next ??= Promise.all([current, setImmediate()]).then(() => {
+      next = undefined
+      return (current = untilDurable((command) => connection.sendCommand(command)))
+    }))
+}
+
+/** @param {ValkeyBackend} backend @returns {Promise<Parts>} */
+async function valkeyParts({ endpoint, isDurable }) {
+  // Ignore connection errors: the client reconnects until the server listens, and a later failure rejects a call.
+  const connect = () =>
+    load('redis')
+      .createClient({ url: `redis://${endpoint}` })
+      .on('error', () => undefined)
+      .connect()
+  const writer = await connect()
+  // WAITAOF blocks its connection, so reads have their own.
+  const reader = isDurable ? await connect() : writer
+  while (((await writer.info('replication')).match(/state=online/g)?.length ?? 0) < (isDurable ? 2 : 0)) await sleep(100)
+  const synced = barrierOf(writer)
+  const durably =
+    (/** @type {string} */ command) =>
+    async (/** @type {unknown[]} */ ...given) => {
+      const result = await writer[command](...given)
+      await synced()
+      return result
+    }
+  const client = isDurable
+    ? { get: reader.get.bind(reader), ...Object.fromEntries(['set', 'expire', 'del', 'sendCommand'].map((name) => [name, durably(name)])) }
+    : writer
+  const sendCommand = (/** @type {string[]} */ ...command) => client.sendCommand(command)
+  return {
+    sessions: new (load('connect-redis').RedisStore)({ client }),
+    limits: (prefix) => new (load('rate-limit-redis').RedisStore)({ prefix, sendCommand }),
+    adapter: load('@socket.io/redis-adapter').createAdapter(await connect(), await connect()),
+    get: async (key) => JSON.parse(await client.get(`cache/${key}`)) ?? undefined,
+    set: (key, value) => client.set(`cache/${key}`, JSON.stringify(value), { expiration: { type: 'PX', value: HOUR_MS } }),
+    lastIndex: async () => null,
+  }
+}
+
+const parts = await (backend.kind === 'balsa' ? balsaParts(backend) : valkeyParts(backend))
+
+/** @param {number} limit @param {unknown} store */
+function limiter(limit, store) {
+  const keyGenerator = (/** @type {any} */ request) => request.get('x-user')
+  return load('express-rate-limit').rateLimit({ windowMs: 900_000, limit, keyGenerator, store })
+}
+
+/** @param {any} request @param {any} response */
+function logIn({ session, headers }, response) {
+  Object.assign(session, { user: headers['x-user'], profile: TEXT })
+  response.json({ user: session.user })
+}
+
+/** @param {any} request @param {any} response */
+async function showProduct({ params: { id }, query, session }, response) {
+  let product = await parts.get(id)
+  if (product === undefined) {
+    product = { id, description: TEXT.repeat(5) }
+    await parts.set(id, product)
+  }
+  if (query.add) session.cart = [...(session.cart ?? []).slice(-4), id]
+  response.json({ user: session.user, product })
+}
+
+const app = load('express')()
+const sessionOptions = { secret: 's'.repeat(32), resave: false, saveUninitialized: false, cookie: { maxAge: 24 * HOUR_MS } }
+app.get('/password', limiter(10, parts.limits('passwords/', false)), (/** @type {any} */ _, /** @type {any} */ response) =>
+  response.json({}),
+)
+// No user reaches this limit, however long the benchmark runs.
+app.use(limiter(1_000_000, parts.limits('requests/', true)))
+app.use(load('express-session')({ ...sessionOptions, store: parts.sessions }))
+app.get('/login', logIn)
+app.get('/product/:id', showProduct)
+
+// Connections stay open while the other sides are measured.
+const server = createServer({ keepAliveTimeout: 0 }, app)
+const io = new (load('socket.io').Server)(server, { adapter: parts.adapter, pingInterval: HOUR_MS })
+io.on('connection', (/** @type {any} */ socket) => {
+  const { room } = socket.handshake.query
+  socket.join(room)
+  socket.on('say', (/** @type {unknown} */ message) => io.to(room).emit('said', message))
+})
+await once(server.listen(port, HOST), 'listening')
+process.on('message', () => void parts.lastIndex().then((lastIndex) => process.send?.({ lastIndex, rss: process.memoryUsage.rss() })))
+process.send?.({ lastIndex: null })

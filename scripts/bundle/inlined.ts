@@ -1,0 +1,68 @@
+// @ts-check
+/** Embeds the libraries that Balsa needs at run time as modules, because an application's bundler keeps only what is imported. */
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { basename, dirname, join } from 'node:path'
+import { rolldown } from 'rolldown'
+import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT } from '../join-modules.ts'
+import { root } from '../processes.mjs'
+
+const { resolve } = createRequire(import.meta.url)
+const INLINED = /^(?:ws|fastest-levenshtein)$/
+
+/** CommonJS output options. They avoid `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
+const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
+
+export const isExternal = (/** @type {string} */ name) => !INLINED.test(name) && FOREIGN.test(name)
+
+/** @param {import('rolldown').InputOptions} options */
+async function scriptOf(options) {
+  const bundle = await rolldown({ cwd: root, platform: 'node', external: isExternal, experimental: NO_MODULE_COMMENTS, ...options })
+  const { output } = await bundle.generate({ ...COMMONJS, codeSplitting: false })
+  await bundle.close()
+  return output[0].code
+}
+
+/** Returns `ws` as an ES module with a substitute for `require`. Without its optional addons, `ws` needs only Node's own modules. */
+async function webSocketModule() {
+  const folder = dirname(resolve('ws'))
+  const define = { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' }
+  return `/*! ws\n${readFileSync(join(folder, 'LICENSE'), 'utf8')}*/
+    function define(exports, require) {
+      ${await scriptOf({ input: join(folder, 'wrapper.mjs'), transform: { define } })}
+      return exports
+    }
+    export const { WebSocketServer } = define({}, process.getBuiltinModule)`
+}
+
+/** Returns croner wrapped in a function. V8 compiles it on the first call, so an application without schedules pays nothing. */
+const cronerModule = () => `/*! croner\n${readFileSync(join(dirname(resolve('croner')), '../LICENSE'), 'utf8')}*/
+    export function loadCroner(module = {}, exports = {}) {
+      ${readFileSync(resolve('croner'), 'utf8')}
+      return module.exports
+    }`
+
+function levenshteinModule() {
+  const read = (/** @type {string} */ file) => readFileSync(resolve(`fastest-levenshtein/${file}`), 'utf8')
+  return `/*! fastest-levenshtein\n${read('LICENSE.md')}*/\n${read('esm/mod.js')}`
+}
+
+/** @param {string} name @param {string} text */
+const textModule = (name, text) => `export const ${name} = () => ${JSON.stringify(text)}`
+
+/** @param {ReadonlyMap<string, string>} modules by file name @returns {import('rolldown').Plugin} */
+const replacing = (modules) => ({
+  name: 'inlined',
+  resolveId: { filter: { id: INLINED }, handler: (name) => `\0${name}` },
+  load: (id) => modules.get(basename(id)) ?? null,
+})
+
+export const inlinedLibraries = async () =>
+  replacing(
+    new Map([
+      ['\0ws', await webSocketModule()],
+      ['\0fastest-levenshtein', levenshteinModule()],
+      ['cron-library.js', cronerModule()],
+      ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
+    ]),
+  )
