@@ -65,6 +65,6 @@ function bytesOf(fields: Fields, name: 'key' | 'value'): Uint8Array {
   if (typeof text !== 'string') throw new UsageError(`"${name}" ${text === undefined ? 'is missing' : 'must be a string'}`)
   if (encoding !== 'utf8' && encoding !== 'base64' && encoding !== 'hex')
     throw new UsageError(`"${name}Encoding" must be utf8, base64 or hex, not ${JSON.stringify(encoding)}`)
-  if (/\p{Surrogate}/u.test(text)) throw new UsageError(`"${name}" contains a lone surrogate, which UTF-8 cannot encode`)
+  if (!text.isWellFormed()) throw new UsageError(`"${name}" contains a lone surrogate, which UTF-8 cannot encode`)
   return decodeBytes(text, encoding === 'utf8' ? 'text' : encoding, `"${name}"`)
 }

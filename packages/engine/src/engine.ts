@@ -90,14 +90,12 @@ export class Engine extends ReadThrough implements Backend {
   #isWriting = false
   #scrubAfterTransfer: Promise<void> | null = null
   #failure: BalsaError | null = null
-  #reportFailure: (error: BalsaError) => void = () => undefined
+  readonly #failed = Promise.withResolvers<BalsaError>()
   #closing: Promise<void> | null = null
 
   private constructor(options: EngineOptions, state: State, staged: readonly Manifest[]) {
     super()
-    this.failed = new Promise((resolve) => {
-      this.#reportFailure = resolve
-    })
+    this.failed = this.#failed.promise
     this.#options = options
     this.#context = state.context
     this.#staged = staged
@@ -403,7 +401,7 @@ export class Engine extends ReadThrough implements Backend {
 
   #fail(error: unknown): void {
     this.#failure ??= error instanceof BalsaError ? error : new BalsaError('IO_ERROR', messageOf(error), { cause: error })
-    if (this.#closing === null) this.#reportFailure(this.#failure)
+    if (this.#closing === null) this.#failed.resolve(this.#failure)
     this.#context.notify()
   }
 

@@ -148,7 +148,7 @@ export class ByteWriter {
 
   /** UTF-8 with its length in bytes before it. Refuses lone surrogates: they have no UTF-8. */
   string(value: string): void {
-    if (/\p{Surrogate}/u.test(value)) throw new BalsaError('INVALID', 'text with a lone surrogate cannot be written as UTF-8')
+    if (!value.isWellFormed()) throw new BalsaError('INVALID', 'text with a lone surrogate cannot be written as UTF-8')
     this.bytes(utf8Encoder.encode(value))
   }
 

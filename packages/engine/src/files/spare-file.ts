@@ -94,8 +94,7 @@ export class SpareWriter {
   }
 
   add(segment: number, bytes: Uint8Array, crc: number = this.#context.crc32(bytes)): void {
-    const writer = this.#pending.get(segment) ?? new ByteWriter()
-    this.#pending.set(segment, writer)
+    const writer = this.#pending.getOrInsertComputed(segment, () => new ByteWriter())
     writer.u32(bytes.length)
     writer.u32(crc)
     writer.raw(bytes)

@@ -14,7 +14,7 @@
  *
  * Not covered: two machines that share a directory over a network.
  */
-import { createHash, randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { BalsaError } from '@balsa/raft'
@@ -49,10 +49,10 @@ type Pause = (ms: number) => Promise<void>
 /** @throws LOCKED, DATA_DIRECTORY or DISK_FULL. */
 export async function lockDirectory(directory: string, pause: Pause): Promise<DirectoryLock> {
   for (let attempt = 1; ; attempt++) {
-    const releases: Release[] = []
+    const releases = new AsyncDisposableStack()
     let released: Promise<void> | undefined
-    // Release only once, because a closed descriptor's number may already belong to another file.
-    const close = () => (released ??= releases.reduceRight((done, release) => done.then(release, release), Promise.resolve()))
+    // A second caller also waits until the locks are free.
+    const close = () => (released ??= releases.disposeAsync())
     try {
       return { close, ...(await (process.platform === 'win32' ? tryOnWindows : tryOnUnix)(directory, releases, pause)) }
     } catch (error) {
@@ -67,28 +67,28 @@ export async function lockDirectory(directory: string, pause: Pause): Promise<Di
   }
 }
 
-async function tryOnWindows(directory: string, releases: Release[]): Promise<Watch> {
+async function tryOnWindows(directory: string, releases: AsyncDisposableStack): Promise<Watch> {
   const lock = await trySystemLock(directory)
   if (lock.state === 'busy') throw locked(directory)
-  releases.push(lock.release)
+  releases.defer(lock.release)
   const canonical = (await realpath(directory)).toLowerCase()
-  const pipe = listen(`\\\\.\\pipe\\balsa-${createHash('sha256').update(canonical).digest('hex')}`)
-  releases.push(await pipe.catch((error: Error) => Promise.reject(codeOf(error) === 'EADDRINUSE' ? locked(directory) : error)))
+  const pipe = listen(`\\\\.\\pipe\\balsa-${hash('sha256', canonical)}`)
+  releases.defer(await pipe.catch((error: Error) => Promise.reject(codeOf(error) === 'EADDRINUSE' ? locked(directory) : error)))
   return { verify: () => undefined, lost: new Promise(() => undefined) }
 }
 
 /** Makes one attempt to take both locks. */
-async function tryOnUnix(directory: string, releases: Release[], pause: Pause): Promise<Watch> {
+async function tryOnUnix(directory: string, releases: AsyncDisposableStack, pause: Pause): Promise<Watch> {
   const claims = new Claims(directory, await shortAlias(directory, releases))
   // Look for a live owner first, so that a waiting process does not start flock(1) at every attempt.
   for (const other of listClaims(directory)) if (await claims.accepts(other)) throw locked(directory, other)
   const lock = await trySystemLock(directory)
   if (lock.state === 'busy') throw locked(directory, listClaims(directory)[0])
-  releases.push(lock.release)
+  releases.defer(lock.release)
   const own = `${ownPrefix()}${randomBytes(5).toString('hex')}.sock`
   let claim: Promise<Release | null> = Promise.resolve(await claims.make(own, lock))
   const drop = async () => (await claim)?.()
-  releases.push(drop)
+  releases.defer(drop)
   const names = listClaims(directory)
   if (!names.includes(own)) throw locked(directory)
   for (const other of names.filter((name) => name !== own)) {
@@ -109,7 +109,7 @@ async function tryOnUnix(directory: string, releases: Release[], pause: Pause): 
     // Under the system's lock, wait for a second look, so that a new claim does not make `rm -r` fail.
     if (misses > (lock.state === 'held' ? 1 : 0)) void renew().then(look)
   }, WATCH_INTERVAL_MS).unref()
-  releases.push(async () => clearInterval(timer))
+  releases.defer(() => clearInterval(timer))
   if (lock.state !== 'held') await pause(2 * TRUSTED_MS)
   return watch
 }
@@ -120,7 +120,7 @@ function watchClaim(path: string, known: readonly string[], hasSystemLock: boole
   const { ino } = statSync(directory)
   let state: 'present' | 'missing' | BalsaError = 'present'
   let lookedMs = performance.now()
-  let onLost: (error: BalsaError) => void
+  const { promise: lost, resolve: onLost } = Promise.withResolvers<BalsaError>()
   const look = (): typeof state | 'unknown' => {
     const wasUnwatched = !hasSystemLock && performance.now() - lookedMs > UNWATCHED_MS
     lookedMs = performance.now()
@@ -142,7 +142,7 @@ function watchClaim(path: string, known: readonly string[], hasSystemLock: boole
     if (!hasSystemLock || state !== 'present' || performance.now() - lookedMs > TRUSTED_MS) look()
     if (state instanceof BalsaError) throw state
   }
-  return { look, verify, lost: new Promise<BalsaError>((resolve) => (onLost = resolve)) }
+  return { look, verify, lost }
 }
 
 const ownerOf = (claim: string): string => describeProcess(localPid(pidOf(claim), namespaceTagOf(claim)))

@@ -63,17 +63,17 @@ export function listen(path: string, writableAll = false): Promise<Release> {
 export const listClaims = (directory: string): string[] => readdirSync(directory).filter(isClaim)
 
 /** Returns a path to the directory that is short enough for a socket address. Adds the step that frees it to `releases`. */
-export async function shortAlias(directory: string, releases: Release[]): Promise<string> {
+export async function shortAlias(directory: string, releases: AsyncDisposableStack): Promise<string> {
   if (Buffer.byteLength(directory) + 1 + MAX_NAME_BYTES <= MAX_SOCKET_PATH_BYTES) return directory
   if (process.platform === 'linux') {
     const descriptor = openSync(directory, 'r')
-    releases.push(async () => closeSync(descriptor))
+    releases.defer(() => closeSync(descriptor))
     return `/proc/self/fd/${descriptor}`
   }
   // Use /tmp, because on macOS os.tmpdir() alone takes half of a socket address.
   const alias = `/tmp/balsa-${randomBytes(12).toString('hex')}`
   symlinkSync(directory, alias)
-  releases.push(() => fs.unlink(alias).catch(() => undefined))
+  releases.defer(() => fs.unlink(alias).catch(() => undefined))
   return alias
 }
 

@@ -8,7 +8,7 @@
  *
  * On Windows an entry is an empty file, and a hash of its path names a pipe.
  */
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join, resolve } from 'node:path'
@@ -41,7 +41,7 @@ export interface SocketEntry {
 const fileOf = ({ name, pid }: SocketEntry): string => `${name}-${pid}`
 
 /** The name under which an entry's socket is bound. Node.js deletes the file of that name when it closes the socket. */
-const boundNameOf = (file: string): string => `${createHash('sha256').update(file).digest('hex').slice(0, 16)}.new`
+const boundNameOf = (file: string): string => `${hash('sha256', file).slice(0, 16)}.new`
 
 /** Adds the tag of this process's PID namespace to an entry's name, for `localPidOf`. */
 export const withNamespace = (name: string): string => (process.platform === 'linux' ? `${name}-${ownNamespaceTag()}` : name)
@@ -52,10 +52,10 @@ export class SocketsDirectory {
   readonly #path: string
   /** The path from which addresses are formed. */
   readonly #alias: string
-  readonly #releases: Release[]
+  readonly #releases: AsyncDisposableStack
   readonly #inode: bigint | undefined
 
-  private constructor(dataDir: string, alias: string, releases: Release[]) {
+  private constructor(dataDir: string, alias: string, releases: AsyncDisposableStack) {
     this.dataDir = dataDir
     this.#path = join(dataDir, SOCKETS_FOLDER)
     this.#alias = alias
@@ -87,7 +87,7 @@ export class SocketsDirectory {
 
   /** Opens the folder that `create` has checked. */
   static async open(dataDir: string): Promise<SocketsDirectory> {
-    const [folder, releases] = [join(dataDir, SOCKETS_FOLDER), []]
+    const [folder, releases] = [join(dataDir, SOCKETS_FOLDER), new AsyncDisposableStack()]
     const alias = IS_WINDOWS ? (await realpath(folder)).toLowerCase() : await shortAlias(folder, releases)
     return new SocketsDirectory(dataDir, alias, releases)
   }
@@ -197,7 +197,7 @@ export class SocketsDirectory {
   }
 
   async close(): Promise<void> {
-    for (const release of this.#releases.splice(0)) await release()
+    await this.#releases.disposeAsync()
   }
 
   async #publish(file: string, onConnection: (socket: Socket) => void): Promise<Server> {
@@ -218,7 +218,7 @@ export class SocketsDirectory {
 
   #addressOf(file: string): string {
     const path = join(this.#alias, file)
-    return IS_WINDOWS ? `\\\\.\\pipe\\balsa-${createHash('sha256').update(path).digest('hex')}` : path
+    return IS_WINDOWS ? `\\\\.\\pipe\\balsa-${hash('sha256', path)}` : path
   }
 }
 

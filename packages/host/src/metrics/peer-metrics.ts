@@ -21,12 +21,12 @@ export class PeerMetrics {
   readonly #peers = new Map<number, Traffic>()
 
   of(id: number): Traffic {
-    let traffic = this.#peers.get(id)
-    if (traffic === undefined) {
-      traffic = { sentBytes: 0, receivedBytes: 0, failures: 0, roundTrip: new Histogram(ROUND_TRIP, '', BOUNDS) }
-      this.#peers.set(id, traffic)
-    }
-    return traffic
+    return this.#peers.getOrInsertComputed(id, () => ({
+      sentBytes: 0,
+      receivedBytes: 0,
+      failures: 0,
+      roundTrip: new Histogram(ROUND_TRIP, '', BOUNDS),
+    }))
   }
 
   /** Appends the metrics to `lines`. `labels` has the label value of each current peer. The series of former members are dropped. */

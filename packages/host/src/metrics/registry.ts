@@ -215,8 +215,7 @@ export function joinMetrics(label: string, texts: Iterable<readonly [string | nu
     const pair = value === null ? null : `${label}="${escapeLabel(value)}"`
     for (const metric of text.split(/^(?=# HELP )/m)) {
       const [help = '', type = '', ...series] = metric.trimEnd().split('\n')
-      const lines = metrics.get(help) ?? [help, type]
-      metrics.set(help, lines)
+      const lines = metrics.getOrInsertComputed(help, () => [help, type])
       for (const line of series)
         lines.push(pair === null ? line : line.replace(/[{ ]/, (next) => (next === '{' ? `{${pair},` : `{${pair}} `)))
     }

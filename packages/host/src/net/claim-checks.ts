@@ -51,9 +51,7 @@ export class ClaimChecks {
   #probe(address: string | null): Promise<PeerState> {
     const { probe } = this.#options
     if (address === null || probe === undefined) return Promise.resolve(NOT_PROBED)
-    const pending = this.#probes.get(address) ?? probe(address).finally(() => this.#probes.delete(address))
-    this.#probes.set(address, pending)
-    return pending
+    return this.#probes.getOrInsertComputed(address, () => probe(address).finally(() => this.#probes.delete(address)))
   }
 }
 

@@ -42,9 +42,7 @@ export class Scheduler {
 
   /** The scheduler of the member that runs on `clock`. All parts of a member share one clock, and so one scheduler. */
   static of(clock: SchedulerClock): Scheduler {
-    const scheduler = schedulers.get(clock) ?? new Scheduler(clock)
-    schedulers.set(clock, scheduler)
-    return scheduler
+    return schedulers.getOrInsertComputed(clock, () => new Scheduler(clock))
   }
 
   /** Resolves in a later iteration, in which the caller may work for a few milliseconds. */

@@ -34,9 +34,7 @@ export class RangeIndex<Item> {
   add(bounds: Bounds, item: Item): void {
     this.#size += 1
     if (isSingle(bounds)) {
-      const items = this.#keys.get(bounds.from)
-      if (items === undefined) this.#keys.set(bounds.from, new Set([item]))
-      else items.add(item)
+      this.#keys.getOrInsertComputed(bounds.from, () => new Set()).add(item)
       return
     }
     const name = nameOf(bounds)

@@ -129,7 +129,7 @@ export class MemberThread implements MemberHandle {
   readonly #clock = new NodeClock()
   readonly #calls = new Map<number, { resolve(result: unknown): void; reject(error: BalsaError): void }>()
   #nextId = 1
-  #onStopped: (error: BalsaError | null) => void = () => undefined
+  readonly #stopped = Promise.withResolvers<BalsaError | null>()
   /** The reason why the thread has ended, or null while it runs. */
   #gone: BalsaError | null = null
 
@@ -137,7 +137,7 @@ export class MemberThread implements MemberHandle {
     this.#control = control
     this.#worker = worker
     this.#context = context
-    this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
+    this.stopped = this.#stopped.promise
     control.on('message', (message: FromMember) => this.#receive(message))
     worker?.on('error', (error) => this.#end(fromPlain(toPlain(error))))
     worker?.on('exit', (code) => this.#end(fromPlain(toPlain(`it exited with code ${code}`))))
@@ -181,7 +181,7 @@ export class MemberThread implements MemberHandle {
     try {
       if (this.#gone === null) await this.#call({ type: 'close' })
     } finally {
-      this.#onStopped(null)
+      this.#stopped.resolve(null)
       this.#end(new BalsaError('OUTCOME_UNKNOWN', 'the store was closed before the call finished'))
       await this.#worker?.terminate()
     }
@@ -222,13 +222,13 @@ export class MemberThread implements MemberHandle {
       case 'locked':
         return this.#context.onLocked?.(fromPlain(message.error))
       case 'stopped':
-        return this.#onStopped(message.error === null ? null : fromPlain(message.error))
+        return this.#stopped.resolve(message.error === null ? null : fromPlain(message.error))
     }
   }
 
   #end(error: BalsaError): void {
     this.#gone ??= error
-    this.#onStopped(error)
+    this.#stopped.resolve(error)
     this.#control.close()
     for (const call of this.#calls.values()) call.reject(error)
   }

@@ -45,7 +45,7 @@ const CLEANUP_MS = 5000
 const quoted = (name: string): string => `the group ${JSON.stringify(name)}`
 
 function requireName(name: string): void {
-  if (typeof name !== 'string' || name.length === 0 || name.length > MAX_NAME_LENGTH || /\p{Surrogate}/u.test(name))
+  if (typeof name !== 'string' || name.length === 0 || name.length > MAX_NAME_LENGTH || !name.isWellFormed())
     throw new BalsaError('INVALID', `a group's name must be well-formed text of 1 to ${MAX_NAME_LENGTH} characters`)
 }
 

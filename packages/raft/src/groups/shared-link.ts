@@ -137,8 +137,7 @@ export class SharedLink implements HostLink {
   send(host: MemberId, lane: Lane, parcel: Parcel): void {
     if (this.#transport === null) return
     if (lane !== 'control') return this.#laneTo(host, lane).send(parcel)
-    const gathered = this.#gathered.get(host) ?? { parcels: [], bytes: 0 }
-    this.#gathered.set(host, gathered)
+    const gathered = this.#gathered.getOrInsertComputed(host, () => ({ parcels: [], bytes: 0 }))
     gathered.parcels.push(parcel)
     gathered.bytes += parcelBytes(parcel)
     if (gathered.bytes >= MAX_GATHERED_BYTES) return this.#sendGathered()
@@ -152,8 +151,7 @@ export class SharedLink implements HostLink {
   }
 
   #laneTo(host: MemberId, lane: Lane): FairLane {
-    const lanes = this.#lanes.get(host) ?? {}
-    this.#lanes.set(host, lanes)
+    const lanes = this.#lanes.getOrInsertComputed(host, () => ({}))
     lanes[lane] ??= new FairLane({
       clock: this.#clock,
       send: (message) => this.#transmit(host, lane, message),

@@ -28,14 +28,13 @@ export class SharedTicks implements Ticks {
   }
 
   at(tickMs: number, callback: () => void): Timer {
-    const tick = this.#due.get(tickMs) ?? {
+    const tick = this.#due.getOrInsertComputed(tickMs, () => ({
       callbacks: new Set<() => void>(),
       timer: this.#clock.setTimer(tickMs - this.#clock.now(), () => {
         this.#due.delete(tickMs)
         for (const each of tick.callbacks) each()
       }),
-    }
-    this.#due.set(tickMs, tick)
+    }))
     tick.callbacks.add(callback)
     return {
       cancel: () => {

@@ -65,7 +65,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   #label: LabelStep = () => Promise.resolve()
   /** Closes the temporary listener that responds to probes on the peer port until the first transport listens there. */
   #stopAnnouncing: (() => Promise<void>) | undefined
-  #onStopped: (error: BalsaError | null) => void = ignore
+  readonly #stopped = Promise.withResolvers<BalsaError | null>()
   #serving: { readonly run: MemberRun; readonly front: Front } | null = null
   #closing: Promise<void> | null = null
 
@@ -75,7 +75,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     const fileSystem = waitingForDescriptors(this.#files ?? options.fileSystem, health.descriptors)
     this.health = health
     this.#openSpace = options.freeBytes && (() => health.space.open(options))
-    this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
+    this.stopped = this.#stopped.promise
     this.#options = { ...options, fileSystem }
     this.#repair = new SelfRepair({
       quarantineState: () => Promise.resolve(),
@@ -155,7 +155,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     } finally {
       signal?.removeEventListener('abort', this.#stop.abort)
     }
-    void this.#supervise().then(this.#onStopped)
+    void this.#supervise().then(this.#stopped.resolve)
   }
 
   /** Stops gracefully, or ends a repair. After a fatal error, it closes whatever the facade still has open. Idempotent. */

@@ -75,8 +75,7 @@ export class EventHub {
   }
 
   on<T extends ReplicaEventType>(type: T, listener: (event: EventOf<T>) => void): Disposable {
-    const listeners = this.#listeners.get(type) ?? new Set()
-    this.#listeners.set(type, listeners)
+    const listeners = this.#listeners.getOrInsertComputed(type, () => new Set())
     // Wrap the listener, so that the same function can be registered twice.
     const entry: Listener = (event) => listener(event as EventOf<T>)
     listeners.add(entry)

@@ -11,9 +11,7 @@ export class FairQueue<Work> {
 
   /** Adds work. If the queue is full, evicts and returns the newest work of the owner with the most, which may be this work. */
   add(owner: string, work: Work): Work | null {
-    const own = this.#byOwner.get(owner)
-    if (own === undefined) this.#byOwner.set(owner, [work])
-    else own.push(work)
+    this.#byOwner.getOrInsert(owner, []).push(work)
     this.#size += 1
     return this.#size > this.#capacity ? this.#evict(owner) : null
   }

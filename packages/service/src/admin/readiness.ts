@@ -24,13 +24,11 @@ export class ReadinessTracker {
   #wasReady = false
   /** Resolves when the member first becomes ready. Never settles if it stops before that. */
   readonly first: Promise<void>
-  #resolveFirst: () => void = () => undefined
+  readonly #first = Promise.withResolvers<void>()
 
   constructor(replica: Watched) {
     this.#replica = replica
-    this.first = new Promise((resolve) => {
-      this.#resolveFirst = resolve
-    })
+    this.first = this.#first.promise
     replica.on('role', ({ leaderId, term }) => {
       if (leaderId === null) return
       if (this.#caughtUpTerm === term) this.#resolveIfReady()
@@ -74,7 +72,7 @@ export class ReadinessTracker {
     if (this.#wasReady || this.#stopping) return
     const { role, term } = this.#replica.status()
     this.#wasReady = this.current.ready
-    if (this.#wasReady) this.#resolveFirst()
+    if (this.#wasReady) this.#first.resolve()
     // After a long catch-up the state may already be too old. No event signals that it is fresh again, so run another ReadIndex round.
     else if (this.#isBehind(role)) void this.#confirm(term)
   }

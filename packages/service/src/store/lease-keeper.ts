@@ -148,11 +148,7 @@ export class LeaseKeeper {
 
   /** Returns what is known of an open lease, including its last logged renewal. An inherited lease is due to be closed at once. */
   #kept({ leases, electedAtMs }: Leadership, id: bigint, loggedAtMs: number, ttlMs: number): KeptLease {
-    let kept = leases.get(id)
-    if (kept === undefined) {
-      kept = { renewedAtMs: electedAtMs, closeAtMs: electedAtMs, state: 'open' }
-      leases.set(id, kept)
-    }
+    const kept = leases.getOrInsertComputed(id, () => ({ renewedAtMs: electedAtMs, closeAtMs: electedAtMs, state: 'open' }))
     if (loggedAtMs > kept.renewedAtMs) {
       kept.renewedAtMs = loggedAtMs
       kept.closeAtMs = loggedAtMs + openPauseMs(ttlMs)

@@ -45,9 +45,7 @@ export function checkHistory<State, Input, Output>(
 ): CheckResult {
   const keys = new Map<string, Operation<Input, Output>[]>()
   for (const operation of operations) {
-    const list = keys.get(operation.key)
-    if (list === undefined) keys.set(operation.key, [operation])
-    else list.push(operation)
+    keys.getOrInsert(operation.key, []).push(operation)
   }
   const failures: KeyVerdict[] = []
   for (const [key, list] of keys) {

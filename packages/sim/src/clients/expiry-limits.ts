@@ -35,8 +35,7 @@ export class ExpiryLimits {
   /** Records that the mirror shows the key of `lease` now. Returns by how many ms that is too late, or 0. */
   shown(lease: bigint): number {
     const nowMs = this.#now()
-    const firstMs = this.#shownAtMs.get(lease) ?? nowMs
-    this.#shownAtMs.set(lease, firstMs)
+    const firstMs = this.#shownAtMs.getOrInsert(lease, nowMs)
     const limitMs = Math.max(firstMs + this.#ttlMs + ETCD_ROUNDING_MS, this.#confirmedUntilMs.get(lease) ?? 0)
     return Math.max(0, nowMs - limitMs - CLOCK_ROUNDING_MS)
   }

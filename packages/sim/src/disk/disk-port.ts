@@ -265,12 +265,10 @@ export class DiskPort implements FileSystem {
     const tailMs = syncTailMs === 0 ? 0 : -Math.log(1 - hooks.random.next()) * syncTailMs
     if (hooks.crashHere(operation, 1)) return never()
     this.busy++
-    const sync: Sync = { operation, path, syncing, upTo, resolve: nothing, reject: nothing }
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const sync: Sync = { operation, path, syncing, upTo, resolve, reject }
     scheduler.give(scheduler.nowMs + syncMinMs + tailMs, owner, this.#synced, sync)
-    return new Promise((resolve, reject) => {
-      sync.resolve = resolve
-      sync.reject = reject
-    })
+    return promise
   }
 
   readonly #synced = ({ operation, path, syncing, upTo, resolve, reject }: Sync): void => {

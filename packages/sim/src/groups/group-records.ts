@@ -80,9 +80,7 @@ export class GroupRecords {
   }
 
   of({ id, name, founders }: { readonly id: number; readonly name: string; readonly founders: readonly unknown[] }): GroupRecord {
-    const record = this.byId.get(id) ?? new GroupRecord(this, id, name, founders.length === 0)
-    this.byId.set(id, record)
-    return record
+    return this.byId.getOrInsertComputed(id, () => new GroupRecord(this, id, name, founders.length === 0))
   }
 
   /** Returns a backup of the name's latest state. A number of its own at the end identifies it. */

@@ -22,9 +22,7 @@ export class CompactionCovered implements Observer {
         this.name,
         `a snapshot of member ${member.id} refers to its state at ${index}, which is durable only up to ${durableIndex}`,
       )
-    const cuts = this.#cuts.get(life)
-    if (cuts === undefined) this.#cuts.set(life, [index])
-    else cuts.push(index)
+    this.#cuts.getOrInsert(life, []).push(index)
   }
 
   stepped(life: Life, _core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {

@@ -97,12 +97,7 @@ export class ConfigurationRules implements Observer {
   }
 
   #initialOf(configuration: Configuration): Uint8Array {
-    let bytes = this.#initial.get(configuration)
-    if (bytes === undefined) {
-      bytes = encodeConfiguration(configuration)
-      this.#initial.set(configuration, bytes)
-    }
-    return bytes
+    return this.#initial.getOrInsertComputed(configuration, () => encodeConfiguration(configuration))
   }
 
   /**

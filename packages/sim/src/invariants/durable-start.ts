@@ -31,12 +31,7 @@ export class DurableStart implements Observer {
   }
 
   #of(member: number): Promised {
-    let promised = this.#promised.get(member)
-    if (promised === undefined) {
-      promised = { term: 0, vote: null, stableIndex: 0, stableTerm: 0, installing: null }
-      this.#promised.set(member, promised)
-    }
-    return promised
+    return this.#promised.getOrInsertComputed(member, () => ({ term: 0, vote: null, stableIndex: 0, stableTerm: 0, installing: null }))
   }
 
   stepped(life: Life, core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {

@@ -23,9 +23,7 @@ export function checkLinearizability(world: World, history: History, finalValues
       others.push(operation)
       continue
     }
-    const list = lists.get(operation.key)
-    if (list === undefined) lists.set(operation.key, [operation])
-    else list.push(operation)
+    lists.getOrInsert(operation.key, []).push(operation)
   }
   for (const [key, operations] of lists) checkList(world, key, operations, finalValues.get(key) ?? null)
   const result = checkHistory(others, registerModel, { maxSteps: MAX_STEPS })

@@ -33,11 +33,7 @@ export class OneVotePerTerm implements Observer {
     if (member.wiped) return
     // Track votes separately after each log reset. Earlier votes can no longer elect a leader, which `election-safety` checks.
     const key = member.id * 1024 + member.repair.generation
-    let votes = this.#votes.get(key)
-    if (votes === undefined) {
-      votes = new Map()
-      this.#votes.set(key, votes)
-    }
+    const votes = this.#votes.getOrInsertComputed(key, () => new Map())
     const earlier = votes.get(term)
     if (earlier !== undefined && earlier !== candidate) {
       violate(member.world, this.name, `member ${member.id} voted for ${earlier} and for ${candidate} in term ${term}`)

@@ -20,11 +20,7 @@ export class ReadFreshness implements Observer {
 
   stepped(life: Life, _core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {
     if (input.type !== 'read') return
-    let asked = this.#asked.get(life)
-    if (asked === undefined) {
-      asked = new Map()
-      this.#asked.set(life, asked)
-    }
+    const asked = this.#asked.getOrInsertComputed(life, () => new Map())
     asked.set(input.ref, this.#ledger.committedIndex)
   }
 

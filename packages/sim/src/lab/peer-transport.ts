@@ -77,8 +77,7 @@ export class LabTransport implements Transport, RpcServer {
     if (kind === Kind.timeoutNow || ANSWERS.has(kind)) {
       reply(NOTHING)
     } else {
-      const list = this.#unanswered.get(from) ?? []
-      this.#unanswered.set(from, list)
+      const list = this.#unanswered.getOrInsert(from, [])
       list.push({ kind, reply })
       if (list.length > MAX_UNANSWERED) list.shift()
     }

@@ -29,12 +29,7 @@ export class Scenes implements Observer {
   }
 
   #memory(life: Life): Memory {
-    let memory = this.#memories.get(life)
-    if (memory === undefined) {
-      memory = { round: 0, receiving: 0, restoredRevision: 0 }
-      this.#memories.set(life, memory)
-    }
-    return memory
+    return this.#memories.getOrInsertComputed(life, () => ({ round: 0, receiving: 0, restoredRevision: 0 }))
   }
 
   started(life: Life, core: RaftCore): void {

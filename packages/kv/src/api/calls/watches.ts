@@ -57,8 +57,7 @@ export class StoreWatches {
     const { clock, backend, defaultDeadlineMs } = this.#environment
     const { deadlineMs = defaultDeadlineMs, ...options } = given
     positive(deadlineMs, 'deadlineMs')
-    let settle: (error: BalsaError | null) => void = () => undefined
-    const settled = new Promise<BalsaError | null>((resolve) => (settle = resolve))
+    const { promise: settled, resolve: settle } = Promise.withResolvers<BalsaError | null>()
     const call = this.begin(selection, options, settle)
     if ((options.fromRevision ?? 0) !== 0) settle(null)
     const timer = Number.isFinite(deadlineMs)

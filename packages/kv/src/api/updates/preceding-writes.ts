@@ -25,9 +25,7 @@ export class PrecedingWrites {
   add({ writes, comparing }: RoundStep): void {
     for (const { ticket } of writes) this.#writes.push(ticket)
     for (const { ticket, name } of comparing) {
-      const tickets = this.#comparing.get(name) ?? []
-      tickets.push(ticket)
-      this.#comparing.set(name, tickets)
+      this.#comparing.getOrInsert(name, []).push(ticket)
     }
   }
 

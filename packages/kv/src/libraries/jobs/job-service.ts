@@ -133,8 +133,7 @@ export class JobService {
     if (this.#isClosing) throw closed()
     const worker = create()
     const { id } = worker.layout
-    const workers = this.#workers.get(id) ?? new Set()
-    this.#workers.set(id, workers.add(worker))
+    const workers = this.#workers.getOrInsertComputed(id, () => new Set()).add(worker)
     void worker.stopped.then(() => workers.delete(worker) && workers.size === 0 && this.#workers.delete(id))
     return worker
   }

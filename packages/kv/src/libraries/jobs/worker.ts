@@ -96,14 +96,14 @@ export class QueueWorker implements Worker {
   #losses = 0
   #maxClaims = MAX_CLAIMS
   #isPumpDue = false
-  #onStopped: (error: BalsaError | null) => void = () => undefined
+  readonly #stopped = Promise.withResolvers<BalsaError | null>()
 
   constructor(environment: JobEnvironment, layout: Layout, policy: Policy, settings: WorkSettings, handler: RunContext['handler']) {
     this.#environment = environment
     this.layout = layout
     this.#concurrency = Math.min(settings.concurrency, policy.limit)
     this.#id = environment.newWorkerId()
-    this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
+    this.stopped = this.#stopped.promise
     const reporter = new Reporter(environment.ports, layout.name, settings)
     this.#context = {
       environment,
@@ -149,8 +149,7 @@ export class QueueWorker implements Worker {
     const { reporter } = this.#context
     reporter.ignoreCaller()
     if (!this.#isClosing) {
-      let onDrained = (): void => undefined
-      const drained = new Promise<void>((resolve) => (onDrained = resolve))
+      const { promise: drained, resolve: onDrained } = Promise.withResolvers<void>()
       this.#enter({ type: 'draining', drained, onDrained })
     }
     if (this.#state.type !== 'draining') return
@@ -241,7 +240,7 @@ export class QueueWorker implements Worker {
       this.#context.reporter.storeError(error)
     }
     await this.#presence.close()
-    this.#onStopped(error)
+    this.#stopped.resolve(error)
   }
 
   #interruptAll(reason: BalsaError): void {

@@ -62,7 +62,7 @@ export class Follower {
   /** The most entries and leases that one load has read. A load that keeps starting again does not raise it. */
   #loadSteps = 0
   #watch: WatchCall | null = null
-  #onClosed: (error: BalsaError | null) => void = () => undefined
+  readonly #closed = Promise.withResolvers<BalsaError | null>()
 
   constructor(environment: MirrorEnvironment, settings: FollowerSettings) {
     const { signal } = this.#stop
@@ -73,7 +73,7 @@ export class Follower {
     this.contents = new Contents(environment.mirrorClock, this.ttls, settings.maxBytes)
     const requestProgress = (): void => this.#watch?.requestProgress()
     this.#catchUp = new CatchUp(environment, { selection: settings.selection, contents: this.contents, signal, requestProgress })
-    this.closed = new Promise((resolve) => (this.#onClosed = resolve))
+    this.closed = this.#closed.promise
     const stopListening = environment.suspensions.onResume(() => {
       this.ttls.resume()
       // Ignore a failure: the next heartbeat follows, and reports permanent errors.
@@ -155,7 +155,7 @@ export class Follower {
     this.error = error ?? new BalsaError('STOPPED', 'the mirror is closed')
     this.#stop.abort(this.error)
     this.contents.clear()
-    this.#onClosed(error)
+    this.#closed.resolve(error)
   }
 
   /** Runs `work` until the mirror closes, with a pause after each transient failure. */

@@ -141,11 +141,7 @@ class ParsedMirror<T> extends MirrorView<JsonEvent<T>> implements JsonMirror<T> 
   }
 
   #valueOf(entry: KeyValue): T {
-    let parsed = this.#values.get(entry)
-    if (parsed === undefined) {
-      parsed = { value: deepFreeze(this.#parse(entry.json())) }
-      this.#values.set(entry, parsed)
-    }
+    const parsed = this.#values.getOrInsertComputed(entry, () => ({ value: deepFreeze(this.#parse(entry.json())) }))
     return parsed.value
   }
 }

@@ -14,7 +14,7 @@
  * Each line has a `proof` that its sender knows the entry's name. A Windows pipe lacks the directory's permissions, and another user
  * can take its name once the member is dead. Releases must be able to share a store, so fields may only be added.
  */
-import { createHash, timingSafeEqual } from 'node:crypto'
+import { hash, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { ManagementRequest } from '../management.js'
 import { fromPlain, type PlainError } from '../thread-protocol.js'
@@ -44,7 +44,7 @@ type Sender = 'caller' | 'member'
 const MAX_LINE_BYTES = { caller: 64 * 1024, member: 16 * 1024 * 1024 }
 const NEWLINE = 0x0a
 
-const proofOf = (sender: Sender, name: string): string => createHash('sha256').update(`${sender} ${name}`).digest('hex')
+const proofOf = (sender: Sender, name: string): string => hash('sha256', `${sender} ${name}`)
 
 /** JSON has no Infinity, which deadlines and statuses use. */
 const keepInfinity = (_key: string, value: unknown): unknown =>

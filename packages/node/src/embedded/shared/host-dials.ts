@@ -62,8 +62,7 @@ export class HostDials {
     for (const [name, dial] of this.#dials)
       if (dial.socket === null && !listed.some((entry) => entry.name === name)) this.#dials.delete(name)
     for (const entry of listed) {
-      const dial = this.#dials.get(entry.name) ?? { entry, socket: null, awaitedMs: 0, failures: 0, isDead: false }
-      this.#dials.set(entry.name, dial)
+      const dial = this.#dials.getOrInsertComputed(entry.name, () => ({ entry, socket: null, awaitedMs: 0, failures: 0, isDead: false }))
       if (dial.socket !== null) continue
       if (await this.#sockets.isAlive(entry)) this.#connect(dial)
       else dial.isDead = true

@@ -26,7 +26,7 @@ const HINTS: { readonly [Code in ErrorCode]?: string } = {
   LEADERSHIP_LOST: 'Look at the configuration on the new leader before trying again.',
 }
 
-const isText = (value: unknown): boolean => typeof value === 'string' && !/\p{Surrogate}/u.test(value)
+const isText = (value: unknown): boolean => typeof value === 'string' && value.isWellFormed()
 const isMember = (member: Member | undefined): boolean =>
   typeof member?.id === 'number' && [member.address, member.clientAddress, member.name].every(isText)
 

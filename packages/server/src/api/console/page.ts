@@ -1,5 +1,5 @@
 /** The web console as one self-contained page. `npm run build` builds its script and style from packages/console. */
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { SCRIPT, STYLE } from './generated/parts.js'
 
 /** The favicon: three bars that represent logs, with the lowest one lagging. */
@@ -24,7 +24,7 @@ export const CONSOLE_HTML = `<!doctype html>
 </html>
 `
 
-const hashOf = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
+const hashOf = (text: string): string => `'sha256-${hash('sha256', text, 'base64')}'`
 
 /** Allows only the page's own script and style, and connections to this member. Forbids framing, and building HTML from strings. */
 const CONTENT_SECURITY_POLICY = [

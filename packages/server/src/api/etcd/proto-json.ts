@@ -163,12 +163,10 @@ export function fromJson<Message extends object>(type: MessageType<Message>, jso
 const fieldsByName = new WeakMap<MessageType, ReadonlyMap<string, FieldType>>()
 
 function fieldsOf(type: MessageType): ReadonlyMap<string, FieldType> {
-  let known = fieldsByName.get(type)
-  if (known === undefined) {
-    known = new Map(type.fields.flatMap((field) => [[field.property, field] as const, [field.name, field] as const]))
-    fieldsByName.set(type, known)
-  }
-  return known
+  return fieldsByName.getOrInsertComputed(
+    type,
+    () => new Map(type.fields.flatMap((field) => [[field.property, field] as const, [field.name, field] as const])),
+  )
 }
 
 function malformed(path: string, what: string): never {
@@ -202,7 +200,7 @@ function readValue(field: FieldType, json: unknown, path: string, depth: number)
       return typeof json === 'boolean' ? json : malformed(path, 'not true or false')
     case 'string':
       // A lone surrogate cannot be encoded as UTF-8.
-      return typeof json === 'string' && !/\p{Surrogate}/u.test(json) ? json : malformed(path, 'not a valid string')
+      return typeof json === 'string' && json.isWellFormed() ? json : malformed(path, 'not a valid string')
     case 'bytes':
       return readBase64(json, path)
     case 'enum':

@@ -41,12 +41,9 @@ export class ReflectionService {
       this.#streams.delete(oldest)
       oldest(etcdError('tooManyRequests'))
     }
-    let end: (reason: GrpcError) => void
-    const work = new Promise<void>((resolve, reject) => {
-      end = reject
-      this.#streams.add(end)
-      this.#answerAll(requests, sink).then(resolve, reject)
-    })
+    const { promise: work, resolve, reject: end } = Promise.withResolvers<void>()
+    this.#streams.add(end)
+    this.#answerAll(requests, sink).then(resolve, end)
     await untilEnd(this.#member, sink, work).finally(() => this.#streams.delete(end))
   }
 

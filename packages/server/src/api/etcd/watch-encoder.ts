@@ -3,7 +3,6 @@ import { decodeWatchResponse, encodeWatchResponse, type WatchResponse, type Watc
 import { GrpcCode } from '@balsa/proto/grpc-code'
 import { type EventInit, Event_EventType } from '@balsa/proto/mvccpb'
 import type { WatchEnd, WatchOutput } from '@balsa/service/internal'
-import type { GrpcError } from '../../transport/grpc/status.js'
 import { tokenOf } from '../guarded-endpoints.js'
 import { EncodedAnswer, type Sink } from './endpoint.js'
 import { etcdError, statusOfCode, statusOfError } from './errors.js'
@@ -24,12 +23,12 @@ export class WatchEncoder implements WatchOutput {
   readonly failure: Promise<never>
   readonly #member: EtcdMember
   readonly #sink: Sink<WatchResponseInit>
-  #fail: (error: GrpcError) => void = () => {}
+  readonly #failure = Promise.withResolvers<never>()
 
   constructor(member: EtcdMember, sink: Sink<WatchResponseInit>) {
     this.#member = member
     this.#sink = sink
-    this.failure = new Promise((_, reject) => (this.#fail = reject))
+    this.failure = this.#failure.promise
   }
 
   get queuedBytes(): number {
@@ -83,7 +82,7 @@ export class WatchEncoder implements WatchOutput {
 
   failed(error: unknown): void {
     // If the client is gone, the loop that reads its requests ends the call.
-    if (this.#sink.cancelled === null) this.#fail(statusOfError(error))
+    if (this.#sink.cancelled === null) this.#failure.reject(statusOfError(error))
   }
 
   /**
