@@ -1,4 +1,4 @@
-# Build from the repository root: docker build -f deploy/Dockerfile -t balsa:0.11.0 .
+# Build from the repository root: docker build -f deploy/Dockerfile -t balsa:0.12.0 .
 FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .

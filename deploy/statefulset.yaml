@@ -75,7 +75,7 @@ spec:
               app.kubernetes.io/name: balsa
       containers:
         - name: balsa
-          image: balsa:0.11.0
+          image: balsa:0.12.0
           command:
             - balsad
             - --name=$(POD)

@@ -9,15 +9,7 @@ import { startCluster } from './support.mjs'
 const [current, released] = [await publicApi(root), await publicApi(releasedBuild().root)]
 
 /** What this release removes on purpose, as the test reports it. The changelog gives the upgrade step for each. */
-const REMOVED = [
-  '@balsa/raft DurableStorage: useSafeNames/0',
-  '@balsa/server Member: credentials/2',
-  '@balsa/server/grpc GrpcCode',
-  'balsa Member: credentials/2',
-  'entry points: balsa/kv/conformance',
-  'entry points: balsa/server/grpc',
-  'entry points: balsa/sim/lab',
-]
+const REMOVED = []
 /** The members that this release newly requires in an options type or a port, on the same terms. */
 const REQUIRED = []
 

@@ -18,6 +18,7 @@ const RELEASED = {
   '0.8.0': { commit: '6211d284', clusterVersion: 7 },
   '0.9.0': { commit: '42f11ecb', clusterVersion: 7 },
   '0.10.0': { commit: '003e0ddc', clusterVersion: 7 },
+  '0.11.0': { commit: 'b5185d33', clusterVersion: 8 },
 }
 /** @typedef {keyof typeof RELEASED} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))

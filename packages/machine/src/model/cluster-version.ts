@@ -10,6 +10,7 @@
  *     6        0.6.0    9-12, 14  7               8
  *     7        0.7.0    also 15   8               9
  *     8        0.11.0   also 16   9               10
+ *     9        0.12.0   also 17   10              11
  *
  * version-rules.ts in the raft package names the rules of each version.
  */
