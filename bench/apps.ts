@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- apps [options]
  *
@@ -17,22 +16,26 @@
  *   --rounds N     measurements of 1.5 s for each workload and side (3)
  *   --warm-up N    seconds of warm-up for each concurrent workload and side (10); single callers warm up for 10,000 calls
  */
-import { execFileSync, fork } from 'node:child_process'
+import { execFileSync, fork, type ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { mkdir, mkdtempDisposable } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { LocalCluster } from '../tests/support/local-cluster.mjs'
 import { freePorts, HOST } from '../tests/support/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
+import type { App, Load } from './load/app-calls.ts'
 import { median, summary, withRange } from './load/median.ts'
 import { ETCD, startEtcd } from './load/servers.ts'
 import { startValkey, VALKEY } from './load/valkey.ts'
 import { SEQUENTIAL_WARM_UP_CALLS } from './load/warm-up.ts'
 
-/** @import { App, Load } from './load/app-calls.ts' */
-/** @typedef {{ name: string, isBalsa: boolean, apps: import('node:child_process').ChildProcess[] }} Side */
+interface Side {
+  name: string
+  isBalsa: boolean
+  apps: ChildProcess[]
+}
 
 const ALL = 'put:1,put:32,get:1,get:32,ttl:32,lock:1,lock:32,mixed:32,busy:32,mirror:1'
 const OF_ADAPTERS = 'limit:32,session:32,message:32'
@@ -43,7 +46,7 @@ const TURN_SECONDS = 1.5
 const WARM_UP_TURNS = 5
 const IDS = ['a', 'b', 'c']
 
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   only: { type: 'string' },
   sides: { type: 'string', default: SIDES },
   clients: { type: 'string' },
@@ -61,13 +64,11 @@ if (names[0] === 'raft' && !workloads.every(isForRaft)) refuse('raft runs only p
 if (names.includes('etcd')) printVersion(ETCD, 'ETCD_BIN')
 if (names.includes('durable') || names.includes('default')) printVersion(VALKEY, 'VALKEY_BIN')
 
-/** @param {string} workload */
-function isForRaft(workload) {
+function isForRaft(workload: string) {
   return /^(put|get):/.test(workload)
 }
 
-/** @param {string} program @param {string} setting */
-function printVersion(program, setting) {
+function printVersion(program: string, setting: string) {
   try {
     console.log(execFileSync(program, ['--version'], { encoding: 'utf8' }).split('\n')[0])
   } catch {
@@ -81,15 +82,15 @@ if (names.some((name) => ['etcd', 'durable', 'default'].includes(name))) {
   execFileSync('npm', ['install', '--prefix', clients, '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund', ...CLIENTS])
 }
 // Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
-const directory = await mkdtemp(join(root, '.bench-'))
-/** @type {(() => Promise<unknown>)[]} */
-const closers = []
+await using scratch = await mkdtempDisposable(join(root, '.bench-'))
+const directory = scratch.path
+const closers: (() => Promise<unknown>)[] = []
 const failed = new AbortController()
 
 const freeMembers = async () => Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
 
-/** Starts a setup's servers, and returns its applications' options. @param {string} name @returns {Promise<Omit<App, 'number'>[]>} */
-async function deploy(name) {
+/** Starts a setup's servers, and returns its applications' options. */
+async function deploy(name: string): Promise<Omit<App, 'number'>[]> {
   if (name === 'openStore' || name === 'beside' || name === 'raft') {
     const members = await freeMembers()
     const from = name === 'beside' ? resolve(flags.beside ?? '') : root
@@ -98,7 +99,7 @@ async function deploy(name) {
   }
   if (name === 'clients') {
     const [members, secret] = [await freeMembers(), randomUUID()]
-    const each = /** @type {const} */ ({ client: 'balsa', from: root })
+    const each = { client: 'balsa', from: root } as const
     await start(
       'their members',
       IDS.map((id) => ({ ...each, options: { dataDir: join(directory, `${name}-${id}`), id, members, secret } })),
@@ -126,8 +127,7 @@ async function deploy(name) {
   return IDS.map(() => ({ client: 'valkey', from: clients, options: { endpoint: valkey.endpoint, isDurable } }))
 }
 
-/** @param {string} name @param {Omit<App, 'number'>[]} described @returns {Promise<Side>} */
-async function start(name, described) {
+async function start(name: string, described: Omit<App, 'number'>[]): Promise<Side> {
   const apps = described.map((app, number) => fork(join(root, 'bench/load/app-calls.ts'), [JSON.stringify({ ...app, number })]))
   for (const app of apps) {
     const exited = once(app, 'exit').then(() => failed.abort())
@@ -138,50 +138,40 @@ async function start(name, described) {
   return side
 }
 
-/**
- * Runs a load on all applications at once. Without `load`, it only waits until they have started.
- * @param {Side} side @param {Load} [load]
- */
-async function turn({ apps }, load) {
+/** Runs a load on all applications at once. Without `load`, it only waits until they have started. */
+async function turn({ apps }: Side, load?: Load) {
   if (load !== undefined) for (const app of apps) app.send(load)
   const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))
-  const sum = (/** @type {string} */ field) => reports.reduce((total, report) => total + report[field], 0)
+  const sum = (field: string) => reports.reduce((total, report) => total + report[field], 0)
   return { rate: sum('rate'), cpuUs: sum('cpuUs') / sum('calls'), memoryMiB: sum('rss') / apps.length / 2 ** 20 }
 }
 
-/** @param {Side} side @param {string} workload @returns {Load} */
-function loadOf({ isBalsa }, workload) {
+function loadOf({ isBalsa }: Side, workload: string): Load {
   const [work = '', callers] = workload.split(':')
   // etcd and Valkey have no equivalent of Balsa's in-process mirror, so they run their fastest alternative: concurrent gets.
   if (work === 'mirror' && !isBalsa) return { work: 'get', callers: 32, seconds: TURN_SECONDS }
   return { work, callers: Number(callers), seconds: TURN_SECONDS }
 }
 
-/**
- * Warms up in rotation. Otherwise the first side idles, and gives back its memory, while all others warm up.
- * @param {readonly Side[]} sides @param {string} workload
- */
-async function warmUp(sides, workload) {
+/** Warms up in rotation. Otherwise the first side idles, and gives back its memory, while all others warm up. */
+async function warmUp(sides: readonly Side[], workload: string) {
   const isSequential = workload.endsWith(':1') && workload !== 'mirror:1'
   const length = isSequential ? { seconds: 0, calls: SEQUENTIAL_WARM_UP_CALLS / WARM_UP_TURNS / IDS.length } : {}
   const turns = isSequential ? WARM_UP_TURNS : Math.ceil(warmUpSeconds / TURN_SECONDS)
   for (let done = 0; done < turns; done++) for (const side of sides) await turn(side, { ...loadOf(side, workload), ...length })
 }
 
-/**
- * Prints a row, and returns the first setup's rate divided by each other's, or null for one that lacks the workload.
- * @param {readonly Side[]} sides @param {string} workload
- */
-async function measure(sides, workload) {
+/** Prints a row, and returns the first setup's rate divided by each other's, or null for one that lacks the workload. */
+async function measure(sides: readonly Side[], workload: string) {
   const able = sides.filter(({ name }) => name !== 'raft' || isForRaft(workload))
   await warmUp(able, workload)
-  const reports = new Map(able.map((side) => [side, /** @type {Awaited<ReturnType<typeof turn>>[]} */ ([])]))
+  const reports = new Map(able.map((side) => [side, [] as Awaited<ReturnType<typeof turn>>[]]))
   for (let round = 0; round < rounds; round++) for (const side of able) reports.get(side)?.push(await turn(side, loadOf(side, workload)))
   const turns = sides.map((side) => reports.get(side))
   const [first = [], ...others] = turns
   const ratios = others.map((other) => other?.map(({ rate }, round) => (first[round]?.rate ?? 0) / rate))
-  /** @param {'rate' | 'cpuUs' | 'memoryMiB'} figure @param {number} digits */
-  const medians = (figure, digits) => turns.map((each) => (each ? median(each.map((report) => report[figure])).toFixed(digits) : '-'))
+  const medians = (figure: 'rate' | 'cpuUs' | 'memoryMiB', digits: number) =>
+    turns.map((each) => (each ? median(each.map((report) => report[figure])).toFixed(digits) : '-'))
   const compared = ratios.map((each) => (each ? withRange(each) : '-'))
   const costs = [medians('cpuUs', 1).join(' / '), medians('memoryMiB', 0).join(' / ')]
   console.log(`| ${[workload, ...medians('rate', 0), ...compared, ...costs].join(' | ')} |`)
@@ -189,15 +179,13 @@ async function measure(sides, workload) {
 }
 
 try {
-  /** @type {Side[]} */
-  const sides = []
-  const added = /** @type {const} */ (['clients', 'beside']).filter((name) => flags[name] !== undefined)
+  const sides: Side[] = []
+  const added = (['clients', 'beside'] as const).filter((name) => flags[name] !== undefined)
   for (const name of [...names, ...added]) sides.push(await start(name, await deploy(name)))
   const pairs = sides.slice(1).map(({ name }) => `${names[0]} / ${name}`)
   const columns = ['calls/s', ...sides.map(({ name }) => name), ...pairs, 'CPU of the applications, µs per call', 'resident MiB of each']
   console.log(`| ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length)}`)
-  /** @type {(number | null)[][]} */
-  const rows = []
+  const rows: (number | null)[][] = []
   for (const workload of workloads) {
     const ratios = await measure(sides, workload)
     if (!/^(mirror|mixed|busy|limit|session|message)/.test(workload)) rows.push(ratios)
@@ -208,5 +196,4 @@ try {
   }
 } finally {
   for (const close of closers) await close()
-  await rm(directory, { recursive: true, force: true })
 }

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- catch-up [options]
  *
@@ -19,22 +18,20 @@ import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
 import { Running } from '../tests/compat/checks.mjs'
 import { PREVIOUS, releasedBuild } from '../tests/release/released-build.mjs'
 import { BALSAD, sleep } from '../tests/support/local-cluster.mjs'
 import { privateNetwork, whyNoPrivateNetwork } from '../tests/support/private-network.mjs'
+import type { Figures, Setting } from './load/lagging-member.ts'
 import { ETCD } from './load/servers.ts'
 
-/** @import { Setting, Figures } from './load/lagging-member.ts' */
-
-const WORKER = fileURLToPath(new URL('load/lagging-member.ts', import.meta.url))
+const WORKER = join(import.meta.dirname, 'load/lagging-member.ts')
 const FILL_LIMIT_MS = 1_200_000
 /** The pause between the starts of two members, so that neither waits for the processor. */
 const STAGGER_MS = 1500
 
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   rates: { type: 'string', default: '0,2,8,20' },
   mb: { type: 'string', default: '50' },
   'unshaped-mb': { type: 'string', default: '1000' },
@@ -44,14 +41,13 @@ const flags = readFlags(import.meta.url, {
   limit: { type: 'string', default: '600' },
   together: { type: 'boolean', default: false },
 })
-const numbers = (/** @type {'rates' | 'writes'} */ name) => flags[name].split(',').map((text) => wholeNumber(name, text))
+const numbers = (name: 'rates' | 'writes') => flags[name].split(',').map((text) => wholeNumber(name, text))
 const limitMs = 1000 * wholeNumber('limit', flags.limit, 1)
 const callers = wholeNumber('callers', flags.callers)
 const obstacle = await whyNoPrivateNetwork()
 if (obstacle !== false) refuse(`This benchmark ${obstacle}`)
 
-/** @param {string} side */
-function programOf(side) {
+function programOf(side: string) {
   const balsad = side === 'balsa' ? BALSAD : side === PREVIOUS ? releasedBuild().balsad : resolve(side)
   const command = side === 'etcd' ? [ETCD] : [process.execPath, balsad]
   try {
@@ -68,12 +64,11 @@ const settings = numbers('rates').flatMap((mbit) => {
   return numbers('writes').flatMap((writes) => programs.map((program) => ({ ...program, mbit, megabytes, writes, callers, limitMs })))
 })
 
-/** Fills a cluster without one member. Returns a function that measures that member's return. @param {typeof settings[number]} given */
-async function prepare(given, /** @type {string} */ parent) {
+/** Fills a cluster without one member. Returns a function that measures that member's return. */
+async function prepare(given: (typeof settings)[number], parent: string) {
   const directory = await mkdtemp(join(parent, 'cluster-'))
   const { hub, hosts: [host] } = await privateNetwork(directory, ['lagging']) // biome-ignore format: one line
-  /** @type {Setting} */
-  const setting = { ...given, directory, hubIp: hub.ip, hostIp: host?.ip ?? '', hostPid: host?.pid ?? '' }
+  const setting: Setting = { ...given, directory, hubIp: hub.ip, hostIp: host?.ip ?? '', hostPid: host?.pid ?? '' }
   const worker = hub.start([process.execPath, WORKER, JSON.stringify(setting)])
   await worker.until('filled\n', FILL_LIMIT_MS)
   return async () => {
@@ -83,8 +78,10 @@ async function prepare(given, /** @type {string} */ parent) {
   }
 }
 
-/** @param {typeof settings[number]} setting @param {Figures} figures */
-function rowOf({ name, mbit, writes }, { ms, crossedBytes, stateBytes, writtenBytes, failedWrites, elections, snapshots, keptRate }) {
+function rowOf(
+  { name, mbit, writes }: (typeof settings)[number],
+  { ms, crossedBytes, stateBytes, writtenBytes, failedWrites, elections, snapshots, keptRate }: Figures,
+) {
   const megabytes = [stateBytes, writtenBytes, crossedBytes].map((bytes) => (bytes / 1e6).toFixed(1))
   const time = ms === null ? `over ${limitMs / 1000}` : (ms / 1000).toFixed(1)
   const ratio = (crossedBytes / (stateBytes + writtenBytes)).toFixed(2)

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- etcd [options]
  *
@@ -18,22 +17,20 @@
  *   --beside FILE  compare with another build's balsad.js instead of etcd
  */
 import { execFileSync } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { BALSAD, sleep } from '../tests/support/local-cluster.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
-import { deployCluster, prepareLoad } from './load/deployed-cluster.ts'
+import { deployCluster, prepareLoad, type Turn } from './load/deployed-cluster.ts'
 import { median, summary, withRange } from './load/median.ts'
 import { ETCD } from './load/servers.ts'
 import { SEQUENTIAL_WARM_UP_CALLS } from './load/warm-up.ts'
 
-/** @import { Turn } from './load/deployed-cluster.ts' */
-
 const ALL = 'put:1,put:64,get:1,get:64,update:1,update:64,list:4,lease:64,watched:8,batch:4,big:8'
 const IDLE_MS = 10_000
 
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   members: { type: 'string', default: '3' },
   keys: { type: 'string', default: '100000' },
   rounds: { type: 'string', default: '3' },
@@ -60,7 +57,8 @@ const rival = flags.beside ? [process.execPath, resolve(flags.beside)] : [ETCD, 
 const [version] = execFileSync(rival[0] ?? '', [...rival.slice(1), '--version'], { encoding: 'utf8' }).split('\n')
 console.log(`Balsa / ${version}: ${size} members, ${keys} keys`)
 
-const directory = await mkdtemp(join(tmpdir(), 'balsa-bench-'))
+await using scratch = await mkdtempDisposable(join(tmpdir(), 'balsa-bench-'))
+const directory = scratch.path
 prepareLoad(directory)
 const balsa = await deployCluster({ name: 'balsa', command: [process.execPath, BALSAD], directory, size, ...data })
 const other = await deployCluster({ name: 'other', command: rival, directory, size, ...data })
@@ -75,28 +73,24 @@ async function measureIdle() {
   console.log(`idle cluster, % of a core: ${(await Promise.all(shares)).join(' / ')}`)
 }
 
-/** Resumes the cluster, runs `work`, and pauses it again. @template T @param {typeof balsa} cluster @param {() => Promise<T>} work */
-async function alone(cluster, work) {
+/** Resumes the cluster, runs `work`, and pauses it again. */
+async function alone<T>(cluster: typeof balsa, work: () => Promise<T>) {
   cluster.resume()
   // Wait until the cluster is healthy, because the pause may have caused an election.
   await cluster.ready()
   return work().finally(() => cluster.pause())
 }
 
-/** @param {typeof balsa} cluster @param {string} name */
-const turn = (cluster, name) => alone(cluster, () => cluster.load(name, turnSeconds))
+const turn = (cluster: typeof balsa, name: string) => alone(cluster, () => cluster.load(name, turnSeconds))
 
-/** @param {string} name */
-async function measure(name) {
+async function measure(name: string) {
   const coldRatio = (await turn(balsa, name)).rate / (await turn(other, name)).rate
   const [seconds, calls] = name.endsWith(':1') ? [0, SEQUENTIAL_WARM_UP_CALLS] : [warmUpSeconds, 0]
   for (const cluster of [balsa, other]) await alone(cluster, () => cluster.load(name, seconds, calls))
-  /** @type {[Turn, Turn][]} */
-  const turns = []
+  const turns: [Turn, Turn][] = []
   for (let round = 0; round < rounds; round++) turns.push([await turn(balsa, name), await turn(other, name)])
   const ratios = turns.map(([ours, theirs]) => ours.rate / theirs.rate)
-  /** @param {keyof Turn} figure @param {(values: number[]) => number} [summarize] */
-  const pair = (figure, digits = 0, summarize = median) =>
+  const pair = (figure: keyof Turn, digits = 0, summarize: (values: number[]) => number = median) =>
     [turns.map(([ours]) => ours[figure]), turns.map(([, theirs]) => theirs[figure])]
       .map((values) => summarize(values).toFixed(digits))
       .join(' / ')
@@ -121,5 +115,4 @@ try {
   console.log(`in the first turn: ${summary(rows.map(({ coldRatio }) => coldRatio))}`)
 } finally {
   await Promise.all([balsa.close(), other.close()])
-  await rm(directory, { recursive: true, force: true })
 }

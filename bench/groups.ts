@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- groups [options]
  *
@@ -21,14 +20,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
 import { freePorts, HOST } from '../tests/support/ports.mjs'
-import { compare, scratchDirectory } from './load/rotation.ts'
+import { compare, scratchDirectory, type Side } from './load/rotation.ts'
 import { cpuMsOf } from './load/servers.ts'
 
 const IDS = ['a', 'b', 'c']
 const QUIET_MS = 3000
 const IDLE_MS = 5000
 const SETTLE_LIMIT_MS = 45_000
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   groups: { type: 'string', default: '300' },
   busy: { type: 'boolean', default: false },
   only: { type: 'string', default: '256:1,256:64' },
@@ -41,17 +40,16 @@ const names = Array.from({ length: wholeNumber('groups', flags.groups, 1) }, (_,
 const directory = scratchDirectory()
 const secret = randomBytes(32).toString('hex')
 
-/** Returns a function that starts one process of a new cluster. @param {'host' | 'lone'} kind */
-async function clusterOf(kind) {
+/** Returns a function that starts one process of a new cluster. */
+async function clusterOf(kind: 'host' | 'lone') {
   const addresses = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
-  return async (/** @type {string} */ id) => {
+  return async (id: string) => {
     const dataDir = join(directory, `${kind}-${id}`)
     const child = fork(join(root, 'bench/load/groups-member.ts'), [JSON.stringify({ kind, addresses, id, dataDir, secret })])
     process.prependListener('exit', () => child.kill('SIGKILL'))
     child.on('exit', () => child.killed || process.exit(1))
     await once(child, 'message')
-    /** @param {string} call @param {unknown[]} values @returns {Promise<any>} */
-    const ask = async (call, ...values) => {
+    const ask = async <Result = void>(call: string, ...values: unknown[]): Promise<Result> => {
       child.send([call, ...values])
       return (await once(child, 'message'))[0].result
     }
@@ -59,21 +57,16 @@ async function clusterOf(kind) {
   }
 }
 
-/** @typedef {Awaited<ReturnType<Awaited<ReturnType<typeof clusterOf>>>>} Member */
+type Member = Awaited<ReturnType<Awaited<ReturnType<typeof clusterOf>>>>
 
-/** @param {string} what @param {string} measured */
-const report = (what, measured, target = '') => console.log(`| ${what} | ${measured} | ${target} |`)
-/** @param {number} startMs */
-const since = (startMs) => `${((performance.now() - startMs) / 1000).toFixed(1)} s`
-/** @param {Member} member */
-const descriptorsOf = ({ pid }) => readdirSync(`/proc/${pid}/fd`).length
-/** Counts allocated blocks. @param {Member} member */
-const diskKibOf = ({ dataDir }) => Number.parseInt(execFileSync('du', ['-sk', dataDir], { encoding: 'utf8' }), 10)
-/** @param {Member} member */
-const residentMibOf = ({ pid }) => Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+const report = (what: string, measured: string, target = '') => console.log(`| ${what} | ${measured} | ${target} |`)
+const since = (startMs: number) => `${((performance.now() - startMs) / 1000).toFixed(1)} s`
+const descriptorsOf = ({ pid }: Member) => readdirSync(`/proc/${pid}/fd`).length
+/** Counts allocated blocks. */
+const diskKibOf = ({ dataDir }: Member) => Number.parseInt(execFileSync('du', ['-sk', dataDir], { encoding: 'utf8' }), 10)
+const residentMibOf = ({ pid }: Member) => Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
 
-/** @param {string} when @param {readonly Member[]} members */
-async function reportIdle(when, members) {
+async function reportIdle(when: string, members: readonly Member[]) {
   await sleep(QUIET_MS)
   const before = members.map(({ pid }) => cpuMsOf(pid))
   await sleep(IDLE_MS)
@@ -82,18 +75,19 @@ async function reportIdle(when, members) {
   report(`Memory of each idle host, ${when}`, `${members.map((member) => residentMibOf(member).toFixed(0)).join(', ')} MiB`, '300 MiB')
 }
 
-/** Waits a limited time until each group has its preferred leader. Returns each host's number of leaders. @param {Member} member */
-async function settledLeaders(member) {
+/** Waits a limited time until each group has its preferred leader. Returns each host's number of leaders. */
+async function settledLeaders(member: Member) {
   for (const endMs = performance.now() + SETTLE_LIMIT_MS; ; await sleep(500)) {
-    /** @type {{ leader: string | null, hosts: string[] }[]} */
-    const groups = await member.ask('list')
+    const groups = await member.ask<{ leader: string | null; hosts: string[] }[]>('list')
     if (groups.every(({ leader, hosts }) => leader === hosts[0]) || performance.now() > endMs)
       return IDS.map((id) => groups.filter(({ leader }) => leader === id).length).join(', ')
   }
 }
 
-/** @param {readonly Member[]} members @returns {import('./load/rotation.ts').Side} */
-const sideOf = (members) => async (load, ms) => Math.max(...(await Promise.all(members.map(({ ask }) => ask('rate', names[0], load, ms)))))
+const sideOf =
+  (members: readonly Member[]): Side =>
+  async (load, ms) =>
+    Math.max(...(await Promise.all(members.map(({ ask }) => ask<number>('rate', names[0], load, ms)))))
 
 const startHost = await clusterOf('host')
 const [a, b, c] = await Promise.all([startHost('a'), startHost('b'), startHost('c')])

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- jobs: compares no-op jobs on a single node, on three embedded members, and on BullMQ with one Valkey server
  * (`appendfsync always`). Needs valkey-server on PATH or in VALKEY_BIN. It installs BullMQ from npm. It also measures a long group,
@@ -9,10 +8,10 @@
  *   --beside DIR  compares with another built checkout of Balsa instead of BullMQ
  *   --only PART   rates, group or schedules
  */
-import { execFileSync, fork, spawn } from 'node:child_process'
+import { execFileSync, fork, spawn, type ChildProcess as App } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtempDisposable } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { until } from '../tests/support/local-cluster.mjs'
@@ -21,8 +20,6 @@ import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
 import { median, withRange } from './load/median.ts'
 import { VALKEY } from './load/valkey.ts'
-
-/** @typedef {import('node:child_process').ChildProcess} App */
 
 const PACKAGES = ['bullmq@6.9.0', 'ioredis@6.2.0']
 const TURN_MS = 1500
@@ -37,7 +34,7 @@ const LOADS = [
   { name: 'a backlog of 5,000, 64 at a time', inFlight: 5000, concurrency: 64, steps: ['fill', 'drain'] },
 ]
 
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   rounds: { type: 'string', default: '3' },
   'warm-up': { type: 'string', default: '10' },
   beside: { type: 'string' },
@@ -59,20 +56,15 @@ if (hasBullmq && !existsSync(join(from, 'node_modules/bullmq'))) {
 }
 
 // Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
-const directory = await mkdtemp(join(root, '.bench-'))
+await using scratch = await mkdtempDisposable(join(root, '.bench-'))
+const directory = scratch.path
 const failed = new AbortController()
-const start = (/** @type {object} */ app) =>
+const start = (app: object) =>
   fork(join(root, 'bench/load/job-app.ts'), [JSON.stringify(app)]).once('exit', (_, signal) => signal === 'SIGKILL' || failed.abort())
-const reports = (/** @type {App[]} */ apps) =>
-  Promise.all(apps.map(async (app) => Number((await once(app, 'message', { signal: failed.signal }))[0])))
+const reports = (apps: App[]) => Promise.all(apps.map(async (app) => Number((await once(app, 'message', { signal: failed.signal }))[0])))
 
 /** Returns jobs per second. The applications share the `inFlight` initial jobs, and `round` rotates which ones get the remainder. */
-async function measure(
-  /** @type {App[]} */ apps,
-  { inFlight = 1, concurrency = 1, steps = ['circulate'], ...more },
-  ms = TURN_MS,
-  round = 0,
-) {
+async function measure(apps: App[], { inFlight = 1, concurrency = 1, steps = ['circulate'], ...more }, ms = TURN_MS, round = 0) {
   let total = 0
   for (const step of steps) {
     apps.forEach((app, at) =>
@@ -87,8 +79,7 @@ async function rates() {
   for (const load of LOADS) {
     for (let round = 0; round * TURN_MS < warmUpMs; round++)
       for (const apps of Object.values(sides)) await measure(apps, load, TURN_MS, round)
-    /** @type {number[][]} */
-    const turns = []
+    const turns: number[][] = []
     for (let round = 0; round < rounds; round++) {
       const turn = []
       for (const apps of Object.values(sides)) turn.push(await measure(apps, load, TURN_MS, round))
@@ -118,20 +109,19 @@ async function longGroup() {
 async function schedules() {
   console.log(`  ${SCHEDULES} schedules that are due at once`)
   for (const [name, apps] of Object.entries(stores)) {
-    /** @type {number[]} */
-    const late = []
+    const late: number[] = []
     await measure(apps, { inFlight: SCHEDULES * apps.length, steps: ['schedule'], atMs: Date.now() + DECLARING_MS })
-    for (const app of apps) app.on('message', (/** @type {{ lateMs: number }} */ { lateMs }) => late.push(lateMs))
+    for (const app of apps) app.on('message', ({ lateMs }: { lateMs: number }) => late.push(lateMs))
     await until(() => late.length >= SCHEDULES, { what: 'the ticks', timeoutMs: DECLARING_MS + 20_000 }).catch(() => undefined)
     console.log(`    ${name}: ${late.length} started, the last after ${Math.max(0, ...late)} ms`)
     for (const app of apps) app.kill('SIGKILL')
   }
 }
 
-/** Returns a function that starts a single node and three members. @param {string} label @param {string} module */
-async function planStores(label, module) {
+/** Returns a function that starts a single node and three members. */
+async function planStores(label: string, module: string) {
   const members = Object.fromEntries(await Promise.all(IDS.map(async (id) => [id, `${HOST}:${await pickPort()}`])))
-  const dataDir = (/** @type {string} */ id) => join(directory, label + id)
+  const dataDir = (id: string) => join(directory, label + id)
   return () => ({
     [`${label}single node`]: [start({ module, options: { dataDir: dataDir('single') } })],
     [`${label}three members`]: IDS.map((id) => start({ module, options: { dataDir: dataDir(id), id, members, insecure: true } })),
@@ -159,5 +149,4 @@ try {
 } finally {
   for (const child of children) child.kill('SIGKILL')
   await Promise.all(exits)
-  await rm(directory, { recursive: true, force: true })
 }

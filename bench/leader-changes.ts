@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- leader-changes [options]
  *
@@ -16,7 +15,7 @@ import { BALSAD, LocalCluster, until } from '../tests/support/local-cluster.mjs'
 import { scratchDirectory } from './load/rotation.ts'
 
 const CALLERS = 64
-const flags = readFlags(import.meta.url, { seconds: { type: 'string', default: '600' } })
+const flags = readFlags(import.meta.filename, { seconds: { type: 'string', default: '600' } })
 const seconds = wholeNumber('--seconds', flags.seconds)
 const builds = { 'this build': BALSAD, [PREVIOUS]: releasedBuild().balsad }
 const directory = scratchDirectory()
@@ -24,10 +23,9 @@ const directory = scratchDirectory()
 execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', String(process.pid)])
 
 const [small, medium, large] = [new Uint8Array(256), new Uint8Array(16 * 1024), new Uint8Array(512 * 1024)]
-const valueOf = (/** @type {number} */ call) => (call % 1000 === 999 ? large : call % 50 === 49 ? medium : small)
+const valueOf = (call: number) => (call % 1000 === 999 ? large : call % 50 === 49 ? medium : small)
 
-/** @param {LocalCluster} cluster @returns {Promise<number>} */
-async function termOf(cluster) {
+async function termOf(cluster: LocalCluster): Promise<number> {
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
   return (await until(() => cluster.status(leader), { what: 'its status' })).term
 }
@@ -39,7 +37,7 @@ for (const [name, program] of Object.entries(builds)) {
     const before = await termOf(cluster)
     const endMs = performance.now() + 1000 * seconds
     const counts = { calls: 0, failed: 0 }
-    const repeat = async (/** @type {(typeof clients)[number]} */ client, /** @type {string} */ key) => {
+    const repeat = async (client: (typeof clients)[number], key: string) => {
       while (performance.now() < endMs) {
         const call = counts.calls++
         await (call % 4 === 0 ? client.get(key) : client.put(key, valueOf(call))).catch(() => counts.failed++)

@@ -1,10 +1,9 @@
-// @ts-check
 /**
  * The peak resident memory of a whole process while its store fills with expiring keys: `balsad`, or with `--embedded` an application with
  * its member. The keys have random names, which is the worst case for the engine's cache. Linux only.
  */
 import { randomBytes, randomUUID } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -18,23 +17,22 @@ const WRITES_AT_ONCE = 10
 const deadlineMs = 120_000
 const value = randomBytes(500)
 
-/** @param {string} directory */
-async function daemon(directory) {
+async function daemon(directory: string) {
   const cluster = await LocalCluster.start({ directory, size: 1 })
   return { store: await connect({ endpoints: cluster.endpoints, deadlineMs }), pid: cluster.members[0]?.child?.pid, cluster }
 }
 
-/** @param {string} dataDir */
-async function embedded(dataDir) {
+async function embedded(dataDir: string) {
   const members = { a: `${HOST}:${await pickPort()}` }
   return { store: await openStore({ dataDir, id: 'a', members, secret: randomBytes(32), deadlineMs }), pid: process.pid, cluster: null }
 }
 
 const { values: flags } = parseArgs({ options: { embedded: { type: 'boolean' } } })
-const folder = mkdtempSync(join(tmpdir(), 'balsa-memory-'))
+using scratch = mkdtempDisposableSync(join(tmpdir(), 'balsa-memory-'))
+const folder = scratch.path
 const { store, pid, cluster } = await (flags.embedded === true ? embedded : daemon)(folder)
 const peakMiB = () => Math.round(Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024)
-const put = () => /** @type {const} */ ({ type: 'put', key: randomUUID(), value, ttlMs: 86_400_000 })
+const put = () => ({ type: 'put', key: randomUUID(), value, ttlMs: 86_400_000 }) as const
 const write = () => store.transaction({ success: Array.from({ length: KEYS_PER_WRITE }, put) })
 try {
   let keys = 0
@@ -45,5 +43,4 @@ try {
 } finally {
   await store.close()
   await cluster?.destroy()
-  rmSync(folder, { recursive: true, force: true })
 }

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- raft [options]
  *
@@ -22,7 +21,7 @@ import { buildHashicorpMember } from './load/hashicorp.ts'
 import { compare, ROTATION_FLAGS, scratchDirectory, startSide } from './load/rotation.ts'
 
 const ELECTION_SECONDS = 60
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   ...ROTATION_FLAGS,
   only: { type: 'string', default: '256:1,256:64,256:512,16384:16,0:1,0:64' },
   sides: { type: 'string', default: 'replica,once,hashicorp' },
@@ -30,8 +29,7 @@ const flags = readFlags(import.meta.url, {
 if (!flags.only.split(',').every((load) => /^\d{1,6}:[1-9]\d{0,3}$/.test(load))) refuse('--only takes loads such as 256:64,0:1')
 const directory = scratchDirectory()
 
-/** @param {string} name */
-async function programOf(name) {
+async function programOf(name: string) {
   if (name === 'hashicorp') return [await buildHashicorpMember()]
   if (!['replica', 'once', 'beside'].includes(name)) refuse('--sides takes some of replica,once,hashicorp')
   return [process.execPath, join(root, 'bench/load/replica-member.ts'), name === 'beside' ? resolve(flags.beside ?? '') : root, name]

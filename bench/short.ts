@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- short [options]
  *
@@ -20,12 +19,12 @@ import { readFlags, wholeNumber } from '../scripts/usage.ts'
 import { median, withRange } from './load/median.ts'
 import { scratchDirectory } from './load/rotation.ts'
 
-const flags = readFlags(import.meta.url, { beside: { type: 'string' }, rounds: { type: 'string', default: '9' } })
+const flags = readFlags(import.meta.filename, { beside: { type: 'string' }, rounds: { type: 'string', default: '9' } })
 const rounds = wholeNumber('rounds', flags.rounds, 1)
 const directory = scratchDirectory()
 
-/** With a second argument, the program keeps the store open. @param {string} checkout @param {boolean} shared */
-const storeProgram = (checkout, shared) => `
+/** With a second argument, the program keeps the store open. */
+const storeProgram = (checkout: string, shared: boolean) => `
 import { openStore } from '${pathToFileURL(resolve(checkout, 'packages/balsa/dist/bundle/index.js')).href}'
 const store = await openStore({ dataDir: process.argv[2], shared: ${shared} })
 if (process.argv[3]) await new Promise(() => console.log('open'))
@@ -41,13 +40,17 @@ database.prepare('replace into t values (?, ?)').run('key', 'value')
 database.prepare('select v from t where k = ?').get('key')
 database.close()`
 
-/**
- * @typedef {{ name: string, file: string, cache: string, hostedDir: string | null, cpuMs: number[], bytes: number,
- *   beside?: Side | undefined }} Side
- */
+interface Side {
+  name: string
+  file: string
+  cache: string
+  hostedDir: string | null
+  cpuMs: number[]
+  bytes: number
+  beside?: Side | undefined
+}
 
-/** @param {string} name @param {string} program @returns {Promise<Side>} */
-async function sideOf(name, program, { isCached = false, isJoining = false } = {}) {
+async function sideOf(name: string, program: string, { isCached = false, isJoining = false } = {}): Promise<Side> {
   const folder = mkdtempSync(join(directory, 'side-'))
   const file = join(folder, 'program.mjs')
   writeFileSync(file, program)
@@ -60,8 +63,8 @@ async function sideOf(name, program, { isCached = false, isJoining = false } = {
   return { name, file, cache: isCached ? join(folder, 'cache') : '', hostedDir, cpuMs: [], bytes: 0 }
 }
 
-/** Returns the CPU time of one run, with that of its child processes, and notes the directory's size. @param {Side} side */
-function measure(side) {
+/** Returns the CPU time of one run, with that of its child processes, and notes the directory's size. */
+function measure(side: Side) {
   const dataDir = side.hostedDir ?? mkdtempSync(join(directory, 'data-'))
   const command = ['-c', 'TIMEFORMAT="%3U %3S"; time "$@"', '-', process.execPath, side.file, dataDir]
   const env = { ...process.env, LC_ALL: 'C', NODE_COMPILE_CACHE: side.cache }

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- single [options]
  *
@@ -34,7 +33,7 @@ const OWN_SIDES = ['balsa', 'shared', 'joined', 'connect']
 const OTHER_SIDES = ['sqlite', 'valkey']
 const BESIDE = 'beside-'
 
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   ...ROTATION_FLAGS,
   only: { type: 'string', default: 'get:1,get:64,put:1,put:64' },
   sides: { type: 'string', default: 'balsa,shared,joined,sqlite,valkey' },
@@ -51,15 +50,15 @@ if (names.includes('sqlite') && !calls.every((call) => call === 'get' || call ==
 const keys = wholeNumber('keys', flags.keys, 20)
 const directory = scratchDirectory()
 
-/** Resolves once the process has written the keys that its work needs. @param {object} app @param {readonly string[]} ownWorks */
-async function start(app, ownWorks) {
+/** Resolves once the process has written the keys that its work needs. */
+async function start(app: object, ownWorks: readonly string[]) {
   const side = startSide([[process.execPath, join(root, 'bench/load/single-app.ts'), JSON.stringify({ ...app, keys, works: ownWorks })]])
   await side('idle:1', 1)
   return side
 }
 
-/** Starts what a side needs, and describes the process with its callers. @param {string} label */
-async function deploy(label) {
+/** Starts what a side needs, and describes the process with its callers. */
+async function deploy(label: string) {
   const name = label.replace(BESIDE, '')
   const [from, dataDir] = [name === label ? root : resolve(flags.beside ?? ''), join(directory, label)]
   if (name === 'sqlite') return { kind: 'sqlite', from, options: { path: dataDir } }
@@ -88,6 +87,6 @@ const own = names.filter((name) => OWN_SIDES.includes(name))
 const sides = new Map()
 for (const label of [...names, ...(flags.beside === undefined ? [] : own.map((name) => BESIDE + name))])
   sides.set(label, await start(await deploy(label), works))
-const pairs = own.flatMap((name) => [...OTHER_SIDES, BESIDE + name].map((other) => /** @type {const} */ ([name, other])))
+const pairs = own.flatMap((name) => [...OTHER_SIDES, BESIDE + name].map((other) => [name, other] as const))
 await compare(sides, pairs, { ...flags, only: loads.join() })
 process.exit()

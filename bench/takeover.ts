@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- takeover [options]
  *
@@ -13,10 +12,10 @@
  *   --only PART    `waits` or `starts`
  *   --module PATH  the `balsa` module of another build, for `starts`
  */
-import { spawn } from 'node:child_process'
+import { spawn, type ChildProcess as Child } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtempDisposable } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
@@ -25,7 +24,7 @@ import { root } from '../scripts/processes.mjs'
 import { readFlags, wholeNumber } from '../scripts/usage.ts'
 import { median } from './load/median.ts'
 
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   keys: { type: 'string', default: '100000' },
   rounds: { type: 'string', default: '3' },
   only: { type: 'string' },
@@ -46,8 +45,7 @@ const HOST = `
   await Promise.all(Array.from({ length: 500 }, write))
   process.once('disconnect', () => store.close()).send('ready')`
 
-/** @param {string} dataDir @param {string} end */
-async function longestWaitMs(dataDir, end) {
+async function longestWaitMs(dataDir: string, end: string) {
   const host = spawn(process.execPath, ['--input-type=module', '-e', HOST, dataDir], { cwd: root, stdio: ['ignore', 1, 2, 'ipc'] })
   const hasEnded = () => (host.exitCode ?? host.signalCode) !== null
   await Promise.race([once(host, 'message'), once(host, 'exit')])
@@ -79,27 +77,23 @@ const SCRIPT = `
   process.on('message', call)
   await call()`
 
-/** @typedef {import('node:child_process').ChildProcess} Child */
-
-/** @param {string} dataDir @param {number} count */
-async function launch(dataDir, count) {
+async function launch(dataDir: string, count: number) {
   const start = () => spawn(process.execPath, ['--input-type=module', '-e', SCRIPT, dataDir], { cwd: root, stdio: ['ignore', 1, 2, 'ipc'] })
   const children = Array.from({ length: count }, start)
   await Promise.all(children.map((child) => once(child, 'message')))
   return children
 }
 
-/** Has each process make a call. Returns how many members they have started so far. @param {Child[]} children */
-async function callAll(children) {
+/** Has each process make a call. Returns how many members they have started so far. */
+async function callAll(children: Child[]) {
   const counts = await Promise.all(children.map(async (child) => Number((await once((child.send('call'), child), 'message'))[0])))
   return counts.reduce((sum, count) => sum + count)
 }
 
-/** @param {Child[]} children */
-const killAll = (children) => Promise.all(children.map((child) => (child.kill('SIGKILL'), once(child, 'exit'))))
+const killAll = (children: Child[]) => Promise.all(children.map((child) => (child.kill('SIGKILL'), once(child, 'exit'))))
 
 /** The user and system time of the processes, with that of their threads that have ended. Linux counts it in ticks of 10 ms. */
-const cpuMsOf = (/** @type {Child[]} */ children) =>
+const cpuMsOf = (children: Child[]) =>
   children
     .flatMap(({ pid }) =>
       readFileSync(`/proc/${pid}/stat`, 'latin1')
@@ -109,8 +103,7 @@ const cpuMsOf = (/** @type {Child[]} */ children) =>
     )
     .reduce((sum, ticks) => sum + 10 * Number(ticks), 0)
 
-/** @param {string} dataDir @param {number} count */
-async function takeoverAmong(dataDir, count) {
+async function takeoverAmong(dataDir: string, count: number) {
   const host = await launch(dataDir, 1)
   await callAll(host)
   const survivors = await launch(dataDir, count)
@@ -126,13 +119,8 @@ async function takeoverAmong(dataDir, count) {
   return { cpuMs, starts }
 }
 
-/** @param {string} directory */
-async function reportStarts(directory) {
-  const [alone, among, atOnce] = [
-    /** @type {number[]} */ ([]),
-    /** @type {{ cpuMs: number, starts: number }[]} */ ([]),
-    /** @type {number[]} */ ([]),
-  ]
+async function reportStarts(directory: string) {
+  const [alone, among, atOnce] = [[] as number[], [] as { cpuMs: number; starts: number }[], [] as number[]]
   for (let round = 0; round < rounds; round++) {
     alone.push((await takeoverAmong(join(directory, `one-${round}`), 1)).cpuMs)
     among.push(await takeoverAmong(join(directory, `six-${round}`), 6))
@@ -149,8 +137,7 @@ async function reportStarts(directory) {
   console.log(`| Members started by eight scripts at once | ${atOnce.join(', ')} |`)
 }
 
-/** @param {string} directory */
-async function reportWaits(directory) {
+async function reportWaits(directory: string) {
   console.log(`| Longest wait of a call, with ${keys} keys | median ms | worst of ${rounds}, ms |\n|---|---|---|`)
   for (const end of ['close', 'kill at rest', 'kill']) {
     const waits = []
@@ -161,10 +148,7 @@ async function reportWaits(directory) {
 }
 
 // Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
-const directory = await mkdtemp(join(root, '.bench-'))
-try {
-  if (flags.only !== 'starts') await reportWaits(directory)
-  if (flags.only !== 'waits' && process.platform === 'linux') await reportStarts(directory)
-} finally {
-  await rm(directory, { recursive: true, force: true })
-}
+await using scratch = await mkdtempDisposable(join(root, '.bench-'))
+const directory = scratch.path
+if (flags.only !== 'starts') await reportWaits(directory)
+if (flags.only !== 'waits' && process.platform === 'linux') await reportStarts(directory)

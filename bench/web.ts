@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run bench -- web [options]
  *
@@ -20,25 +19,34 @@
  *   --warm-up N    calls of warm-up for each side, for pages and for broadcasts; other work gets a fifth (20000)
  *   --users N      the users who are logged in (1000)
  */
-import { execFileSync, fork } from 'node:child_process'
+import { execFileSync, fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { mkdir, mkdtempDisposable } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
 import { freePorts, HOST } from '../tests/support/ports.mjs'
 import { median, withRange } from './load/median.ts'
-import { offer } from './load/offered-load.ts'
+import { offer, type Pace } from './load/offered-load.ts'
 import { cpuMsOf } from './load/servers.ts'
 import { startValkey, VALKEY } from './load/valkey.ts'
+import type { WebApp } from './load/web-app.ts'
 import { visitorsOf } from './load/web-visitors.ts'
 
-/** @import { ChildProcess } from 'node:child_process' */
-/** @import { Pace } from './load/offered-load.ts' */
-/** @import { WebApp } from './load/web-app.ts' */
-/** @typedef {{ name: string, apps: ChildProcess[], pids: number[], calls: Awaited<ReturnType<typeof visitorsOf>> }} Side */
-/** @typedef {{ name: string, work: string, pace: Pace }} Load */
-/** @typedef {Awaited<ReturnType<typeof turn>>} Turn */
+interface Side {
+  name: string
+  apps: ChildProcess[]
+  pids: number[]
+  calls: Awaited<ReturnType<typeof visitorsOf>>
+}
+
+interface Load {
+  name: string
+  work: string
+  pace: Pace
+}
+
+type Turn = Awaited<ReturnType<typeof turn>>
 
 const LOADS = 'page:96,page@300,visit:96,flood:96,besieged@50,chat:96,chat@300'
 const SIDES = 'balsa,blocks,durable,default'
@@ -56,7 +64,7 @@ const WARM_UP_TURN_SECONDS = 20
 const LEAD_IN_SECONDS = 0.3
 const START_MS = 120_000
 
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   only: { type: 'string', default: LOADS },
   sides: { type: 'string', default: SIDES },
   beside: { type: 'string' },
@@ -73,8 +81,7 @@ if (!names.every((name) => ALL_SIDES.split(',').includes(name))) refuse(`--sides
 if (names.some((name) => ON_VALKEY.includes(name))) printValkeyVersion()
 if (flags.beside !== undefined) names.push('beside')
 
-/** @param {string} name @returns {Load} */
-function parseLoad(name) {
+function parseLoad(name: string): Load {
   const [, work, kind, number] = /^(page|visit|flood|besieged|chat)([:@])([1-9]\d{0,3})$/.exec(name) ?? []
   if (work === undefined) refuse(`--only takes loads such as ${LOADS}, with numbers below 10,000`)
   return { name, work, pace: kind === ':' ? { callers: Number(number) } : { perSecond: Number(number) } }
@@ -93,18 +100,18 @@ await mkdir(libraries, { recursive: true })
 const quietly = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund']
 execFileSync('npm', ['install', '--prefix', libraries, ...quietly, ...FRAMEWORKS, ...REDIS_PACKAGES])
 // Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
-const directory = await mkdtemp(join(root, '.bench-'))
-/** @type {(() => Promise<unknown>)[]} */
-const closers = []
-/** The processes of each side's Valkey. @type {Map<string, number[]>} */
-const serverPids = new Map()
+await using scratch = await mkdtempDisposable(join(root, '.bench-'))
+const directory = scratch.path
+const closers: (() => Promise<unknown>)[] = []
+/** The processes of each side's Valkey. */
+const serverPids = new Map<string, number[]>()
 /** Aborted when an application ends, or by a signal. */
 const interruption = new AbortController()
 const interrupted = once(interruption.signal, 'abort').then(() => interruption.signal.throwIfAborted())
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort(new Error(`stopped by ${signal}`)))
 
-/** Starts a side's servers, and returns the backend of each instance. @param {string} name @returns {Promise<WebApp['backend'][]>} */
-async function deploy(name) {
+/** Starts a side's servers, and returns the backend of each instance. */
+async function deploy(name: string): Promise<WebApp['backend'][]> {
   if (ON_VALKEY.includes(name)) {
     const isDurable = name === 'durable'
     const valkey = await startValkey(directory, name !== 'default', isDurable ? 2 : 0)
@@ -126,11 +133,10 @@ async function deploy(name) {
   }))
 }
 
-/** @param {ChildProcess} app @returns {Promise<{ lastIndex: number | null, rss: number }>} */
-const reportOf = async (app) => (await once(app, 'message', { signal: AbortSignal.timeout(START_MS) }))[0]
+const reportOf = async (app: ChildProcess): Promise<{ lastIndex: number | null; rss: number }> =>
+  (await once(app, 'message', { signal: AbortSignal.timeout(START_MS) }))[0]
 
-/** @param {string} name @returns {Promise<Side>} */
-async function start(name) {
+async function start(name: string): Promise<Side> {
   const backends = await deploy(name)
   const ports = await freePorts(backends.length)
   // Stop here if the benchmark was interrupted meanwhile, so that no process starts after the clean-up.
@@ -149,8 +155,8 @@ async function start(name) {
   return { name, apps, pids, calls: await visitorsOf(ports, users) }
 }
 
-/** The CPU time of a side's applications and servers so far, and the length of its log, which is NaN for Valkey. @param {Side} side */
-async function usageOf({ apps, pids }) {
+/** The CPU time of a side's applications and servers so far, and the length of its log, which is NaN for Valkey. */
+async function usageOf({ apps, pids }: Side) {
   for (const app of apps) app.send('report')
   const reports = await Promise.all(apps.map(reportOf))
   return {
@@ -160,21 +166,20 @@ async function usageOf({ apps, pids }) {
   }
 }
 
-/** @param {Side} side @param {string} work @param {Pace} pace @param {number} length in seconds @param {number} [count] */
-async function run({ calls }, work, pace, length, count) {
-  const callOf = (/** @type {string} */ name) => /** @type {() => Promise<unknown>} */ (calls[name])
+/** @param length in seconds */
+async function run({ calls }: Side, work: string, pace: Pace, length: number, count?: number) {
+  const callOf = (name: string) => calls[name] as () => Promise<unknown>
   if (work !== 'besieged') return offer(callOf(work), pace, length, count)
   const [pages] = await Promise.all([offer(callOf('page'), pace, length), offer(callOf('flood'), FLOOD, length)])
   return pages
 }
 
-/** @param {Side} side @param {Load} load */
-async function turn(side, { work, pace }) {
+async function turn(side: Side, { work, pace }: Load) {
   await run(side, work, pace, LEAD_IN_SECONDS)
   const before = await usageOf(side)
   const { durations, rate } = await run(side, work, pace, seconds)
   const after = await usageOf(side)
-  const percentile = (/** @type {number} */ share) => durations[Math.floor(share * durations.length)] ?? Number.NaN
+  const percentile = (share: number) => durations[Math.floor(share * durations.length)] ?? Number.NaN
   // The flood's costs cannot be told from those of the pages beside it.
   const calls = work === 'besieged' ? Number.NaN : durations.length
   return {
@@ -187,11 +192,8 @@ async function turn(side, { work, pace }) {
   }
 }
 
-/**
- * Warms up by a number of calls, after which V8 optimizes, and in rotation. Some calls run nearly alone, because those take other paths.
- * @param {readonly Side[]} sides
- */
-async function warmUp(sides) {
+/** Warms up by a number of calls, after which V8 optimizes, and in rotation. Some calls run nearly alone, because those take other paths. */
+async function warmUp(sides: readonly Side[]) {
   for (const work of new Set(loads.flatMap((load) => (load.work === 'besieged' ? ['page', 'flood'] : load.work)))) {
     const count = warmUpCalls / WARM_UP_TURNS / (work === 'page' || work === 'chat' ? 1 : 5)
     for (let done = 0; done < WARM_UP_TURNS; done++)
@@ -202,37 +204,32 @@ async function warmUp(sides) {
   }
 }
 
-/** @param {number} value */
-const format = (value) => (Number.isNaN(value) ? '-' : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2))
+const format = (value: number) => (Number.isNaN(value) ? '-' : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2))
 
-/**
- * Prints the medians of each side, and the ratios of the turns: of CPU time, and of rates at full speed or else of latencies.
- * @param {Load} load @param {Map<string, Turn[]>} turns
- */
-function print({ name, work, pace }, turns) {
-  const figures = /** @type {const} */ (['rate', 'p50', 'p99', 'cpuUs', 'entries', 'memoryMb'])
+/** Prints the medians of each side, and the ratios of the turns: of CPU time, and of rates at full speed or else of latencies. */
+function print({ name, work, pace }: Load, turns: Map<string, Turn[]>) {
+  const figures = ['rate', 'p50', 'p99', 'cpuUs', 'entries', 'memoryMb'] as const
   console.log(`\n| ${name} | calls/s | p50 ms | p99 ms | CPU of all processes, µs per call | log entries per call | applications, MB |`)
   console.log(`|${'---|'.repeat(figures.length + 1)}`)
   for (const [side, own] of turns)
     console.log(`| ${[side, ...figures.map((figure) => format(median(own.map((each) => each[figure]))))].join(' | ')} |`)
-  const [figure, label] = 'callers' in pace ? /** @type {const} */ (['rate', 'calls/s']) : /** @type {const} */ (['p50', 'p50'])
+  const [figure, label] = 'callers' in pace ? (['rate', 'calls/s'] as const) : (['p50', 'p50'] as const)
   for (const [at, [side, own]] of [...turns].entries()) {
     if (ON_VALKEY.includes(side)) continue
     for (const [other, theirs] of [...turns].slice(at + 1)) {
-      const ratioOf = (/** @type {keyof Turn} */ of) => withRange(own.map((each, round) => each[of] / (theirs[round]?.[of] ?? Number.NaN)))
+      const ratioOf = (of: keyof Turn) => withRange(own.map((each, round) => each[of] / (theirs[round]?.[of] ?? Number.NaN)))
       console.log(`${side} / ${other}: ${label} ${ratioOf(figure)}${work === 'besieged' ? '' : `, CPU time ${ratioOf('cpuUs')}`}`)
     }
   }
 }
 
 async function measure() {
-  /** @type {Side[]} */
-  const sides = []
+  const sides: Side[] = []
   for (const name of names) sides.push(await start(name))
   await warmUp(sides)
   console.log(`Medians of ${rounds} turns of ${seconds} s. Ratios have their range over the turns.`)
   for (const load of loads) {
-    const turns = new Map(sides.map(({ name }) => [name, /** @type {Turn[]} */ ([])]))
+    const turns = new Map(sides.map(({ name }) => [name, [] as Turn[]]))
     for (let round = 0; round < rounds; round++) for (const side of sides) turns.get(side.name)?.push(await turn(side, load))
     print(load, turns)
   }
@@ -242,5 +239,4 @@ try {
   await Promise.race([measure(), interrupted])
 } finally {
   for (const close of closers) await close()
-  await rm(directory, { recursive: true, force: true })
 }

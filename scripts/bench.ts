@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * `npm run bench [-- NAME ...]`: runs the named benchmarks in bench/, or all, each in its own process. With one NAME, further arguments are
  * passed on to it. Compare only figures of one run: the speed of shared machines changes from minute to minute.
@@ -6,7 +5,7 @@
 import { readdirSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join } from 'node:path'
-import { build, root, run } from './processes.ts'
+import { build, root, run } from './processes.mjs'
 
 const names = readdirSync(join(root, 'bench'))
   .filter((name) => name.endsWith('.ts'))

@@ -1,4 +1,3 @@
-// @ts-check
 /** Tells whether a build is up to date, so that commands skip needless builds, which would rewrite files under running tests. */
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -10,8 +9,7 @@ const STAMP = 'node_modules/.cache/balsa-build'
 const FOLDERS = ['packages', 'scripts', 'tests/mutants/catalogue']
 const OUTPUT = /[\\/](dist|console[\\/]generated)[\\/]/
 
-/** @param {string} folder @returns {string[]} */
-function filesIn(folder) {
+function filesIn(folder: string): string[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name)
     if (entry.name === 'node_modules') return []
@@ -19,8 +17,8 @@ function filesIn(folder) {
   })
 }
 
-/** A digest of the names, sizes and modification times of the build's inputs or outputs. @param {string} root @param {boolean} ofOutputs */
-function digest(root, ofOutputs) {
+/** A digest of the names, sizes and modification times of the build's inputs or outputs. */
+function digest(root: string, ofOutputs: boolean) {
   const manifests = readdirSync(root).filter((name) => name.endsWith('.json'))
   const files = [...manifests.map((name) => join(root, name)), ...FOLDERS.flatMap((folder) => filesIn(join(root, folder)))]
   const hash = createHash('sha256')
@@ -33,17 +31,17 @@ function digest(root, ofOutputs) {
   return hash.digest('hex')
 }
 
-/** Whether no input and no output has changed since the last build succeeded. @param {string} root */
-export function isBuilt(root) {
+/** Whether no input and no output has changed since the last build succeeded. */
+export function isBuilt(root: string) {
   const stamp = join(root, STAMP)
   return existsSync(stamp) && readFileSync(stamp, 'utf8') === `${digest(root, false)} ${digest(root, true)}`
 }
 
 /**
  * Runs `build` unless no input and no output has changed since it last succeeded.
- * @param {string} root @param {() => Promise<boolean>} build resolves to whether it succeeded
+ * @param build resolves to whether it succeeded
  */
-export async function buildIfChanged(root, build) {
+export async function buildIfChanged(root: string, build: () => Promise<boolean>) {
   if (isBuilt(root)) return true
   const stamp = join(root, STAMP)
   // Hash the inputs before the build, so that an edit during the build triggers another build.

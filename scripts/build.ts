@@ -1,4 +1,3 @@
-// @ts-check
 /** `npm run build`: compiles the console and every package, then bundles `balsa` and the playground. npm runs it before packing. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * Builds the self-contained `balsa` package in packages/balsa/dist/bundle from the compiler's output. It holds the code of every
  * `@balsa/*` package, so that one tarball installs alone and an import opens a few files instead of hundreds.
@@ -43,7 +42,7 @@ const packageFiles = () =>
 /** The declaration files that the entry points import, directly or not. */
 function publicDeclarations() {
   const modules = packageFiles()
-  const declarationsOf = (/** @type {string} */ file) => file.replace(/\.js$/, '.d.ts')
+  const declarationsOf = (file: string) => file.replace(/\.js$/, '.d.ts')
   const found = new Set(entryPoints().map(({ file }) => declarationsOf(file)))
   for (const file of found) {
     for (const [, name = ''] of readFileSync(file, 'utf8').matchAll(/(?:\bfrom |\bimport[ (])['"]([^'"]+)['"]/g)) {
@@ -55,8 +54,8 @@ function publicDeclarations() {
   return [...found]
 }
 
-/** @param {readonly string[]} files @param {string} folder the package whose files are copied @param {string} target */
-function copyDeclarations(files, folder, target) {
+/** @param folder the package whose files are copied */
+function copyDeclarations(files: readonly string[], folder: string, target: string) {
   const dist = join(folder, 'dist') + sep
   mkdirSync(target, { recursive: true })
   for (const file of files.filter((path) => path.startsWith(dist))) {
@@ -68,8 +67,7 @@ function copyDeclarations(files, folder, target) {
   }
 }
 
-/** @param {string} file @param {string} module */
-function writeReexport(file, module) {
+function writeReexport(file: string, module: string) {
   mkdirSync(dirname(join(BUNDLE, file)), { recursive: true })
   writeFileSync(join(BUNDLE, file), `export * from '${module}'\n`)
 }
@@ -77,8 +75,8 @@ function writeReexport(file, module) {
 const workspaces = () => manifestOf(root).workspaces.map((path) => join(root, path))
 const lowerPackages = () => workspaces().filter((folder) => folder !== BALSA)
 
-/** Lists the entry points; `@balsa/NAME` becomes `balsa/NAME`. @returns {{ name: string, file: string, module?: string }[]} */
-export const entryPoints = () => [
+/** Lists the entry points; `@balsa/NAME` becomes `balsa/NAME`. */
+export const entryPoints = (): { name: string; file: string; module?: string }[] => [
   ...OWN_ENTRIES.map((name) => ({ name, file: join(BALSA, `dist/${name}.js`) })),
   ...lowerPackages().flatMap((folder) => {
     const { name, exports } = manifestOf(folder)
@@ -95,9 +93,8 @@ export const entryPoints = () => [
 /**
  * Ships the types of `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so it treats these types as
  * identical to those of a separately installed copy.
- * @param {readonly string[]} files @param {string} folder
  */
-function includeTypes(files, folder) {
+function includeTypes(files: readonly string[], folder: string) {
   const { name, version, exports } = manifestOf(folder)
   const types = join(TYPES, 'node_modules', name)
   copyDeclarations(files, folder, join(types, 'dist'))
@@ -107,8 +104,7 @@ function includeTypes(files, folder) {
   writeFileSync(join(types, 'package.json'), JSON.stringify({ name, version, types: './dist/index.d.ts', typesVersions, exports }))
 }
 
-/** @param {ReturnType<typeof entryPoints>[number]} entry */
-function writeEntryTypes({ name, module }) {
+function writeEntryTypes({ name, module }: ReturnType<typeof entryPoints>[number]) {
   const types = module === undefined ? `types/${name}` : `types/entries/${name}`
   if (module !== undefined) writeReexport(`${types}.d.ts`, module)
   for (const extension of ['.d.ts', '.d.cts']) writeReexport(name + extension, `${name.includes('/') ? '..' : '.'}/${types}.js`)
@@ -123,7 +119,7 @@ export const findInternals = () =>
   })
 
 async function writeLibraries() {
-  const compiled = (/** @type {string} */ name) => join(BALSA, `dist/${name}.js`)
+  const compiled = (name: string) => join(BALSA, `dist/${name}.js`)
   const libraries = await inlinedLibraries()
   const entries = Object.fromEntries(entryPoints().map(({ name, file }) => [name, file]))
   const worker = await writeWorker(join(root, 'packages/node/dist/embedded/member.worker.js'), libraries, BUNDLE)

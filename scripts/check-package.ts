@@ -1,7 +1,6 @@
-// @ts-check
 /** `npm run check:package` checks the tarball's size, links and install scripts, and runs publint and arethetypeswrong. Needs a build. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { deadLinks } from './links.ts'
@@ -16,40 +15,36 @@ const MAX_UNPACKED_BYTES = 15_000_000
 /** Install scripts are forbidden, because npm would ask users to approve them. Checkouts and git installs build in `postprepare`. */
 const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
 
-/** Unpacks the tarball, and returns its folder and the paths of its files. @param {string} tarball */
-function unpack(tarball) {
+/** Unpacks the tarball, and returns its folder and the paths of its files. */
+function unpack(tarball: string) {
   execFileSync('tar', ['-xzf', tarball], { cwd: dirname(tarball) })
   const folder = join(dirname(tarball), 'package')
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((path) => statSync(join(folder, path)).isFile())
   return { folder, files }
 }
 
-/** The tarball was packed without npm's scripts, so this first does what `prepack` does. @param {string} folder @param {string[]} files */
-function checkLinks(folder, files) {
+/** The tarball was packed without npm's scripts, so this first does what `prepack` does. */
+function checkLinks(folder: string, files: string[]) {
   unlinkSource(folder)
   for (const link of deadLinks(folder, files)) fail(`the package omits the target of a link: ${link}`)
 }
 
-/** @param {string} problem */
-function fail(problem) {
+function fail(problem: string) {
   console.error(`check:package: ${problem}`)
   process.exitCode = 1
 }
 
-const directory = mkdtempSync(join(tmpdir(), 'balsa-package-'))
-try {
-  const tarball = await packTarball(directory)
-  const { folder, files } = unpack(tarball)
-  checkLinks(folder, files)
-  const bytes = files.reduce((total, path) => total + statSync(join(folder, path)).size, 0)
-  if (bytes > MAX_UNPACKED_BYTES) fail(`the package unpacks to ${bytes} bytes, and the limit is ${MAX_UNPACKED_BYTES}`)
-  const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  for (const name of INSTALL_SCRIPTS) if (name in scripts) fail(`the manifest has a ${name} script`)
-  const commands = [
-    [tool('publint'), 'run', '--strict', tarball],
-    [tool('attw'), tarball, '--no-definitely-typed', '--format', 'table-flipped', '--entrypoints', ...ENTRIES],
-  ]
-  for (const command of commands) if ((await run(command, { show: true, deadlineMs: 280_000 })).exitCode !== 0) process.exitCode = 1
-} finally {
-  rmSync(directory, { recursive: true })
-}
+using scratch = mkdtempDisposableSync(join(tmpdir(), 'balsa-package-'))
+const directory = scratch.path
+const tarball = await packTarball(directory)
+const { folder, files } = unpack(tarball)
+checkLinks(folder, files)
+const bytes = files.reduce((total, path) => total + statSync(join(folder, path)).size, 0)
+if (bytes > MAX_UNPACKED_BYTES) fail(`the package unpacks to ${bytes} bytes, and the limit is ${MAX_UNPACKED_BYTES}`)
+const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+for (const name of INSTALL_SCRIPTS) if (name in scripts) fail(`the manifest has a ${name} script`)
+const commands = [
+  [tool('publint'), 'run', '--strict', tarball],
+  [tool('attw'), tarball, '--no-definitely-typed', '--format', 'table-flipped', '--entrypoints', ...ENTRIES],
+]
+for (const command of commands) if ((await run(command, { show: true, deadlineMs: 280_000 })).exitCode !== 0) process.exitCode = 1

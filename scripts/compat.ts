@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * `npm run compat -- NAME ...`: runs third-party tools, unmodified, against a cluster of three `balsad`. Each suite installs what it needs
  * (Debian packages through apt, npm packages in a temporary folder), runs every command group of its tool, and prints how many checks
@@ -14,20 +13,18 @@ import { LocalCluster } from '../tests/support/local-cluster.mjs'
 /** etcd's default Raft timings, which are long enough for a busy machine. */
 const TIMES = ['--heartbeat-interval', '100', '--election-timeout', '1000']
 
-const SIGNALS = /** @type {const} */ (['SIGINT', 'SIGTERM'])
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 
 const HELP = `Usage: npm run compat -- [${Object.keys(SUITES).join('|')}] ...
 
 Without a name: all of them, one after the other, each against a cluster of its own.
 `
 
-/** @param {string} name */
-async function runSuite(name) {
-  const suite = await SUITES[/** @type {keyof typeof SUITES} */ (name)]()
+async function runSuite(name: string) {
+  const suite = await SUITES[name as keyof typeof SUITES]()
   const directory = await mkdtemp(join(tmpdir(), `balsa-compat-${name}-`))
   const checks = new Checks(name)
-  /** @type {LocalCluster | null} */
-  let cluster = null
+  let cluster: LocalCluster | null = null
   // Stops the cluster on an interrupt, so that no process is left behind.
   const interrupted = () => void Promise.resolve(cluster?.close()).then(() => process.exit(130))
   for (const signal of SIGNALS) process.once(signal, interrupted)

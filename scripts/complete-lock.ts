@@ -1,5 +1,4 @@
 #!/usr/bin/env node
-// @ts-check
 /**
  * `npm run fix:lock`: adds the packages of other platforms that npm left out of package-lock.json.
  *
@@ -8,23 +7,20 @@
  * no checksum, because nothing is downloaded; these packages are development tools for other platforms.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { pathToFileURL } from 'node:url'
 import { root } from './processes.mjs'
 
 const systems = ['android', 'darwin', 'freebsd', 'linux', 'netbsd', 'openbsd', 'openharmony', 'sunos', 'win32']
 const processors = ['arm64', 'arm', 'ia32', 'loong64', 'ppc64', 'riscv64', 's390x', 'wasm32', 'x64']
 
-/**
- * @typedef {object} Locked
- * @property {string} [version]
- * @property {boolean} [dev]
- * @property {Record<string, string>} [optionalDependencies]
- */
+interface Locked {
+  version?: string
+  dev?: boolean
+  optionalDependencies?: Record<string, string>
+}
 
-/** Returns the version and parent of each optional dependency that has no entry, by path. @param {Record<string, Locked>} packages */
-export function missingOptional(packages) {
-  /** @type {Map<string, { version: string, parent: Locked }>} */
-  const missing = new Map()
+/** Returns the version and parent of each optional dependency that has no entry, by path. */
+export function missingOptional(packages: Record<string, Locked>) {
+  const missing = new Map<string, { version: string; parent: Locked }>()
   for (const [path, parent] of Object.entries(packages)) {
     for (const [name, version] of Object.entries(parent.optionalDependencies ?? {})) {
       const present = packages[`node_modules/${name}`] ?? packages[`${path}/node_modules/${name}`]
@@ -34,8 +30,7 @@ export function missingOptional(packages) {
   return missing
 }
 
-/** @param {string} path @param {string} version @param {Locked} parent */
-function foreignPackage(path, version, parent) {
+function foreignPackage(path: string, version: string, parent: Locked) {
   if (!/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version))
     throw new Error(`${path}: ${version} is a range; only an exact version can be added without asking the registry`)
   const words = path.split(/[/-]/)
@@ -53,7 +48,7 @@ function foreignPackage(path, version, parent) {
   }
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   const file = `${root}package-lock.json`
   const lock = JSON.parse(readFileSync(file, 'utf8'))
   const missing = missingOptional(lock.packages)

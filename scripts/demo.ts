@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run demo [-- FLAGS]: runs three members as real processes while writers append continuously. It kills and restarts the leader and a
  * follower, pauses the leader, and then verifies that no acknowledged write was lost or duplicated.
@@ -19,7 +18,7 @@ const BASE_PORT = 12_379
 const WRITERS = '8'
 
 async function main() {
-  const values = readFlags(import.meta.url, { grow: { type: 'boolean' }, keep: { type: 'boolean' }, writers: { type: 'string' } })
+  const values = readFlags(import.meta.filename, { grow: { type: 'boolean' }, keep: { type: 'boolean' }, writers: { type: 'string' } })
   const writers = wholeNumber('writers', values.writers ?? WRITERS, 1)
   const view = new DemoView(process.stdout)
   view.say('Building what is needed …')

@@ -1,6 +1,5 @@
-// @ts-check
 /** `npm run docs:api`: writes the reference of the supported names to api-reference/. Needs a build. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { Application } from 'typedoc'
 import { createProgram, entries, exportsOf, isGenerated } from './api/surface.ts'
@@ -17,8 +16,8 @@ const FRONT_PAGE = `| Start with | To get |
 Most applications import only from {@link balsa! balsa}.
 `
 
-/** Writes a module per entry point that exports only the hand-written names, as TypeDoc's input. @param {string} folder */
-function writeModules(folder) {
+/** Writes a module per entry point that exports only the hand-written names, as TypeDoc's input. */
+function writeModules(folder: string) {
   const supported = exportsOf(createProgram()).filter(
     ({ symbol }) => !symbol.declarations?.some((node) => isGenerated(node.getSourceFile().fileName)),
   )
@@ -34,32 +33,29 @@ function writeModules(folder) {
   })
 }
 
-const folder = mkdtempSync(join(root, 'packages/node/dist/api-'))
-try {
-  const entryPoints = writeModules(folder)
-  const tsconfig = join(folder, 'tsconfig.json')
-  const compilerOptions = { strict: true, module: 'nodenext', target: 'es2025', lib: ['es2025', 'esnext.disposable'], types: ['node'] }
-  writeFileSync(tsconfig, JSON.stringify({ compilerOptions, files: entryPoints }))
-  const readme = join(folder, 'README.md')
-  writeFileSync(readme, FRONT_PAGE)
-  const typedoc = await Application.bootstrapWithPlugins({
-    name: 'Balsa',
-    entryPoints,
-    tsconfig,
-    readme,
-    groupOrder: ['Functions', 'Classes', 'Constructors', 'Properties', '*'],
-    disableSources: true,
-    excludeExternals: true,
-    excludeInternal: true,
-    excludeProtected: true,
-    // Allow unexported types in signatures, because an application passes them on without naming them.
-    validation: { notExported: false, invalidLink: true },
-  })
-  const project = await typedoc.convert()
-  if (project === undefined) throw new Error('docs:api: TypeDoc could not read the declarations')
-  typedoc.validate(project)
-  await typedoc.generateDocs(project, OUTPUT)
-  if (typedoc.logger.hasErrors() || typedoc.logger.hasWarnings()) process.exitCode = 1
-} finally {
-  rmSync(folder, { recursive: true })
-}
+using scratch = mkdtempDisposableSync(join(root, 'packages/node/dist/api-'))
+const folder = scratch.path
+const entryPoints = writeModules(folder)
+const tsconfig = join(folder, 'tsconfig.json')
+const compilerOptions = { strict: true, module: 'nodenext', target: 'es2025', lib: ['es2025', 'esnext.disposable'], types: ['node'] }
+writeFileSync(tsconfig, JSON.stringify({ compilerOptions, files: entryPoints }))
+const readme = join(folder, 'README.md')
+writeFileSync(readme, FRONT_PAGE)
+const typedoc = await Application.bootstrapWithPlugins({
+  name: 'Balsa',
+  entryPoints,
+  tsconfig,
+  readme,
+  groupOrder: ['Functions', 'Classes', 'Constructors', 'Properties', '*'],
+  disableSources: true,
+  excludeExternals: true,
+  excludeInternal: true,
+  excludeProtected: true,
+  // Allow unexported types in signatures, because an application passes them on without naming them.
+  validation: { notExported: false, invalidLink: true },
+})
+const project = await typedoc.convert()
+if (project === undefined) throw new Error('docs:api: TypeDoc could not read the declarations')
+typedoc.validate(project)
+await typedoc.generateDocs(project, OUTPUT)
+if (typedoc.logger.hasErrors() || typedoc.logger.hasWarnings()) process.exitCode = 1

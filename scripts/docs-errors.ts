@@ -1,34 +1,33 @@
 #!/usr/bin/env node
-// @ts-check
 /** `npm run docs:errors`: generates docs/errors.md from the comments in packages/util/src/errors.ts. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
 import { root } from './processes.mjs'
 
 export const sourcePath = 'packages/util/src/errors.ts'
 export const documentPath = 'docs/errors.md'
 
-const families = /** @type {const} */ ({
+const families = {
   refused: ['Refused', 'Definitely not applied. Repeating the request is safe.'],
   unknown: ['Unknown', 'May or may not have been applied. Only a session can repeat it safely.'],
   fatal: ['Fatal', 'This node has stopped, or cannot start. The other members continue without it.'],
-})
+} as const
 
-/** @typedef {{ code: string, family: string, meaning: string }} Code */
+interface Code {
+  code: string
+  family: string
+  meaning: string
+}
 
-/** @param {string} source Text of errors.ts. @returns {Code[]} */
-export function readCodes(source) {
+/** @param source Text of errors.ts. */
+export function readCodes(source: string): Code[] {
   const tree = ts.createSourceFile(sourcePath, source, ts.ScriptTarget.ES2025, true)
-  /** @type {Code[]} */
-  const codes = []
-  /** @param {ts.Node} node */
-  const visit = (node) => {
+  const codes: Code[] = []
+  const visit = (node: ts.Node) => {
     if (ts.isVariableDeclaration(node) && node.name.getText() === 'ERROR_FAMILIES') collect(node)
     else ts.forEachChild(node, visit)
   }
-  /** @param {ts.Node} node */
-  const collect = (node) => {
+  const collect = (node: ts.Node) => {
     if (ts.isPropertyAssignment(node) && ts.isStringLiteral(node.initializer)) {
       const code = node.name.getText()
       const comments = ts.getJSDocCommentsAndTags(node)
@@ -42,8 +41,7 @@ export function readCodes(source) {
   return codes
 }
 
-/** @param {readonly Code[]} codes */
-export function renderErrors(codes) {
+export function renderErrors(codes: readonly Code[]) {
   const lines = [
     '# Errors',
     '',
@@ -59,7 +57,7 @@ export function renderErrors(codes) {
   return `${lines.join('\n')}\n`
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   writeFileSync(root + documentPath, renderErrors(readCodes(readFileSync(root + sourcePath, 'utf8'))))
   console.log(`wrote ${documentPath}`)
 }

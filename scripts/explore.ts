@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run explore: visits every state that the Raft core can reach within a scenario's bounds, and checks Raft's safety properties in each,
  * and progress from each state of a snapshot scenario.
@@ -17,13 +16,12 @@
  */
 import { readFileSync } from 'node:fs'
 import { loadSearch } from '../tests/explore/bundle.mjs'
+import type { Scenario } from '../tests/explore/scenarios.js'
 import { catalogue, mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
 import { run, seconds } from './processes.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.ts'
 
-/** @typedef {import('../tests/explore/scenarios.js').Scenario} Scenario */
-
-const flags = readFlags(import.meta.url, {
+const flags = readFlags(import.meta.filename, {
   all: { type: 'boolean' },
   only: { type: 'string' },
   mutant: { type: 'string' },
@@ -48,8 +46,7 @@ for (const scenario of chosenScenarios()) {
 if (!flags.table) console.log(`${passed} passed, ${failed} failed`)
 process.exitCode = failed === 0 ? 0 : 1
 
-/** @param {string} key */
-function patchesOf(key) {
+function patchesOf(key: string) {
   try {
     return patchedFiles(mutantOf(key))
   } catch (error) {
@@ -65,21 +62,19 @@ function chosenScenarios() {
     .map((wanted) => SCENARIOS.find(({ name }) => name === wanted) ?? refuse(`There is no scenario ${wanted}. The scenarios: ${names}.`))
 }
 
-/** @param {boolean} isGood @param {string} text */
-function report(isGood, text) {
+function report(isGood: boolean, text: string) {
   if (isGood) passed++
   else failed++
   console.log(`${isGood ? 'ok  ' : 'FAIL'}  ${text}`)
 }
 
-/** A change of the core can push steps beyond the bounds, and so shrink a search unnoticed. @param {string} name */
-function documentedStates(name) {
+/** A change of the core can push steps beyond the bounds, and so shrink a search unnoticed. */
+function documentedStates(name: string) {
   const manual = readFileSync(new URL('../docs/simulation.md', import.meta.url), 'utf8')
   return new RegExp(`^\\| \`${name}\` .* \\| ([\\d,]+) \\|`, 'm').exec(manual)?.[1]
 }
 
-/** @param {Scenario} scenario */
-function explore({ name, start, bounds, mutants }) {
+function explore({ name, start, bounds, mutants }: Scenario) {
   const startMs = performance.now()
   const result = search(bounds, maxStates)
   const states = result.states.toLocaleString('en-US')
@@ -104,9 +99,7 @@ async function plantAll() {
   const keys = catalogue.filter(({ patches }) => patches.some(([file]) => file?.startsWith('raft/core/'))).map(({ key }) => key)
   const survivors = []
   for (const key of keys) {
-    const finding = await firstFinding(key).catch((/** @type {Error} */ error) =>
-      console.log(`${key} cannot be searched: ${error.message}`),
-    )
+    const finding = await firstFinding(key).catch((error: Error) => console.log(`${key} cannot be searched: ${error.message}`))
     if (finding === undefined) survivors.push(key)
     console.log(`${key.padEnd(6)}${finding ?? 'survives'} (${mutantOf(key).title})`)
   }
@@ -114,10 +107,9 @@ async function plantAll() {
   process.exit()
 }
 
-/** @param {string} key */
-async function firstFinding(key) {
+async function firstFinding(key: string) {
   const planted = await loadSearch(patchesOf(key))
-  const isNamed = (/** @type {Scenario} */ { mutants }) => Number(mutants.includes(key))
+  const isNamed = ({ mutants }: Scenario) => Number(mutants.includes(key))
   for (const { name, bounds } of chosenScenarios().sort((a, b) => isNamed(b) - isNamed(a))) {
     const result = planted.search(bounds, maxStates)
     if (result.outcome === 'violated') return `violates ${result.property} in ${name}`
@@ -125,8 +117,7 @@ async function firstFinding(key) {
   return undefined
 }
 
-/** @param {Scenario} scenario @param {string} key */
-async function plant({ name, bounds }, key) {
+async function plant({ name, bounds }: Scenario, key: string) {
   const result = (await loadSearch(patchesOf(key))).search(bounds, maxStates)
   const mutant = `mutant ${key} (${mutantOf(key).title})`
   if (result.outcome === 'violated') report(true, `${name}: ${mutant} violates ${result.property}`)

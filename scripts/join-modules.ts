@@ -1,5 +1,4 @@
-// @ts-check
-import { rolldown } from 'rolldown'
+import { rolldown, type OutputOptions, type Plugin } from 'rolldown'
 import { plainFields } from './bundle/plain-fields.ts'
 import { root } from './processes.mjs'
 
@@ -7,22 +6,24 @@ import { root } from './processes.mjs'
 export const FOREIGN = /^(?!@balsa\/)[@a-z][^:]*$/i
 
 /** Leaves out the comment that names each module, which would add 90 KB to the package. */
-export const NO_MODULE_COMMENTS = /** @type {const} */ ({ attachDebugInfo: 'none' })
+export const NO_MODULE_COMMENTS = { attachDebugInfo: 'none' } as const
 
-/** @type {import('rolldown').OutputOptions} */
-export const OUTPUT = { format: 'esm', comments: { jsdoc: false }, minify: { compress: true, mangle: false, codegen: false } }
+export const OUTPUT: OutputOptions = {
+  format: 'esm',
+  comments: { jsdoc: false },
+  minify: { compress: true, mangle: false, codegen: false },
+}
 
 /**
  * Turns `import('./module.js')` into a static import. In a single file, the bundler wraps every module behind a dynamic import in a
  * function and declares its constants and classes with `var`. V8 then loads and checks them at every use instead of inlining them.
- * @param {readonly string[]} [exceptions] the imports that stay dynamic @returns {import('rolldown').Plugin}
+ * @param exceptions the imports that stay dynamic
  */
-export const staticImports = (exceptions = []) => ({
+export const staticImports = (exceptions: readonly string[] = []): Plugin => ({
   name: 'static-imports',
   transform(code) {
-    /** @type {string[]} */
-    const imports = []
-    const body = code.replace(/\bimport\(('\.[^']+')\)/g, (call, /** @type {string} */ path) => {
+    const imports: string[] = []
+    const body = code.replace(/\bimport\(('\.[^']+')\)/g, (call, path: string) => {
       if (exceptions.includes(path.slice(1, -1))) return call
       const name = `imported${imports.length}`
       imports.push(`import * as ${name} from ${path}`)
@@ -35,9 +36,9 @@ export const staticImports = (exceptions = []) => ({
 /**
  * Bundles a built module and its imports from this repository into one file. V8 optimizes calls within a module better, and one file loads
  * faster than hundreds. Names are kept for readable stack traces.
- * @param {string} entry path of a file that the compiler wrote @param {string} file
+ * @param entry path of a file that the compiler wrote
  */
-export async function joinModules(entry, file) {
+export async function joinModules(entry: string, file: string) {
   const bundle = await rolldown({
     cwd: root,
     input: entry,

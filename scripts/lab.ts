@@ -9,10 +9,14 @@
  *   --quiet         with --repeat: prints failures and totals only
  */
 import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs'
+import type * as Lab from '../packages/sim/src/lab/index.js'
 import { build, tool } from './processes.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.ts'
 
-const values = readFlags(import.meta.url, {
+type Figure = 'seconds' | 'rpcs' | 'bytes' | 'operations'
+type Runs = readonly Lab.ScenarioResult[]
+
+const values = readFlags(import.meta.filename, {
   filter: { type: 'string', default: '' },
   skip: { type: 'string', default: '' },
   seed: { type: 'string', default: '1' },
@@ -27,24 +31,25 @@ if (values.json !== undefined) {
   try {
     closeSync(openSync(values.json, 'a'))
   } catch (error) {
-    refuse(`--json: ${error.message}`)
+    refuse(`--json: ${(error as Error).message}`)
   }
 }
 
 const built = new URL('../packages/sim/dist/lab/index.js', import.meta.url)
 if (!values['no-build'] || !existsSync(built)) await build([tool('tsc'), '-b', 'packages/sim'])
-const { ALL_SCENARIOS, RECORDS, runScenario } = await import(built.href)
+const { ALL_SCENARIOS, RECORDS, runScenario }: typeof Lab = await import(built.href)
 
 const firstSeed = wholeNumber('seed', values.seed, 1)
 const repeat = wholeNumber('repeat', values.repeat, 1)
-const matches = (text, { name, suite }) => text.split(',').some((part) => part !== '' && (suite.includes(part) || name.includes(part)))
+const matches = (text: string, { name, suite }: Lab.Scenario) =>
+  text.split(',').some((part) => part !== '' && (suite.includes(part) || name.includes(part)))
 const scenarios = ALL_SCENARIOS.filter((one) => (values.filter === '' || matches(values.filter, one)) && !matches(values.skip, one))
 if (scenarios.length === 0) refuse(`no test matches --filter ${values.filter}`)
 
 // Drains all pending promise callbacks before the virtual clock advances.
-const settle = () => new Promise((resolve) => setImmediate(resolve))
+const settle = () => new Promise<void>((resolve) => setImmediate(resolve))
 
-const TITLES = {
+const TITLES: Record<Lab.SuiteName, string> = {
   network: 'Network self tests',
   raft: 'Raft (parts 3A to 3D)',
   rsm: 'Replicated state machine (4A, 4C)',
@@ -56,10 +61,10 @@ const TITLES = {
 const startedMs = performance.now()
 const results = []
 let failures = 0
-for (const suite of Object.keys(TITLES)) {
+for (const [suite, title] of Object.entries(TITLES)) {
   const members = scenarios.filter((scenario) => scenario.suite === suite)
   if (members.length === 0) continue
-  console.log(`\n${TITLES[suite]}`)
+  console.log(`\n${title}`)
   if (!values.quiet) console.log(header())
   const all = []
   for (const scenario of members) {
@@ -71,7 +76,7 @@ for (const suite of Object.keys(TITLES)) {
     }
     all.push(...runs)
     if (!values.quiet) console.log(row(scenario, runs))
-    for (const note of runs[0].notes) if (!values.quiet) console.log(`      ${note}`)
+    for (const note of runs[0]?.notes ?? []) if (!values.quiet) console.log(`      ${note}`)
   }
   results.push(...all)
   console.log(totals(members, all))
@@ -89,24 +94,24 @@ function header() {
 }
 
 /** Formats one test's means over all repeats. */
-function row(scenario, runs) {
-  const mean = (key) => runs.reduce((sum, run) => sum + run[key], 0) / runs.length
+function row(scenario: Lab.Scenario, runs: Runs) {
+  const mean = (key: Figure) => runs.reduce((sum, run) => sum + run[key], 0) / runs.length
   const passed = runs.every(({ pass }) => pass)
   const record = RECORDS[scenario.name]
-  const pair = (seconds, rpcs) => `${seconds.toFixed(1)} s/${rpcs}`
+  const pair = (seconds: number, rpcs: number) => `${seconds.toFixed(1)} s/${rpcs}`
   const longest = runs.length === 1 ? '' : `   at most ${Math.max(...runs.map(({ seconds }) => seconds)).toFixed(1)} s`
   const operations = typeof record?.operations === 'number' ? `/${record.operations}` : ''
   const best = (record === undefined ? '-' : pair(record.seconds, record.rpcs) + operations).padStart(24)
-  const reference = (Array.isArray(record?.reference) ? pair(...record.reference) : '-').padStart(14)
+  const reference = (record?.reference ? pair(...record.reference) : '-').padStart(14)
   return `${passed ? 'ok  ' : 'FAIL'} ${scenario.name.padEnd(58)}${String(scenario.servers).padStart(8)}${mean('seconds').toFixed(2).padStart(11)}${mean('rpcs').toFixed(0).padStart(9)}${mean('bytes').toFixed(0).padStart(12)}${mean('operations').toFixed(0).padStart(8)}   ${best}   ${reference}${longest}`
 }
 
 /** Formats a suite's totals, averaged over the repeats. With several repeats, it also shows the highest totals. */
-function totals(members, all) {
+function totals(members: readonly Lab.Scenario[], all: Runs) {
   const rounds = Array.from({ length: repeat }, (_, at) => all.filter(({ seed }) => seed === firstSeed + at))
-  const sum = (runs, key) => runs.reduce((total, run) => total + run[key], 0)
-  const per = (key) => sum(all, key) / repeat
-  const maxOf = (key) => Math.max(...rounds.map((runs) => sum(runs, key)))
+  const sum = <Key extends Figure>(runs: readonly Record<Key, number>[], key: Key) => runs.reduce((total, run) => total + run[key], 0)
+  const per = (key: Figure) => sum(all, key) / repeat
+  const maxOf = (key: Figure) => Math.max(...rounds.map((runs) => sum(runs, key)))
   const records = members.map(({ name }) => RECORDS[name]).filter((record) => record !== undefined)
   const best = records.length === members.length ? `${sum(records, 'seconds').toFixed(1)} s/${sum(records, 'rpcs')}` : ''
   const worst = repeat === 1 ? '' : `   at most ${maxOf('seconds').toFixed(1)} s and ${maxOf('rpcs')} RPCs in one round`
@@ -115,7 +120,7 @@ function totals(members, all) {
   return `     ${`total: ${passed} of ${all.length} passed`.padEnd(66)}${seconds.padStart(11)}${per('rpcs').toFixed(0).padStart(9)}${per('bytes').toFixed(0).padStart(12)}${per('operations').toFixed(0).padStart(8)}   ${best.padStart(24)}${worst}`
 }
 
-function report(result) {
+function report(result: Lab.ScenarioResult) {
   failures++
   console.log(`FAIL ${result.name} with seed ${result.seed}, after ${result.seconds.toFixed(1)} s: ${result.failure}`)
   console.log(`     again: npm run lab -- --filter ${result.name} --seed ${result.seed}`)

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * The layers of the code. A package may import only from packages of a lower layer, which tests/tidy checks. Within a package that lists
  * its folders, a folder may import only from those before it, which the linter checks. `npm run fix` runs this script, which writes the
@@ -6,20 +5,21 @@
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { root } from './processes.mjs'
 
-/**
- * @typedef {object} Package
- * @property {string} name its folder in packages/
- * @property {number} layer
- * @property {boolean} [isDeterministic] it reaches time, randomness and I/O only through ports
- * @property {readonly string[]} [folders] the folders of its src/, lowest first
- * @property {Readonly<Record<string, string>>} [importsTypes] for a folder, a later one whose types it may import
- */
+export interface Package {
+  /** Its folder in packages/. */
+  name: string
+  layer: number
+  /** It reaches time, randomness and I/O only through ports. */
+  isDeterministic?: boolean
+  /** The folders of its src/, lowest first. */
+  folders?: readonly string[]
+  /** For a folder, a later one whose types it may import. */
+  importsTypes?: Readonly<Record<string, string>>
+}
 
-/** @type {readonly Package[]} */
-export const PACKAGES = [
+export const PACKAGES: readonly Package[] = [
   { name: 'util', layer: 0, isDeterministic: true },
   {
     name: 'raft',
@@ -73,11 +73,9 @@ export const PACKAGES = [
 export const LINT_FILE = '.oxlintrc.layers.json'
 const TESTS = ['**/*.test.{ts,mjs}', '**/*.test-support.{ts,mjs}']
 
-/** @param {readonly string[]} folders */
-const importsOf = (folders) => `^(\\.\\./)+(${folders.join('|')})/`
+const importsOf = (folders: readonly string[]) => `^(\\.\\./)+(${folders.join('|')})/`
 
-/** @param {Package} row */
-function folderRules({ name, folders = [], importsTypes = {} }) {
+function folderRules({ name, folders = [], importsTypes = {} }: Package) {
   return folders.slice(0, -1).map((folder, at) => {
     const typesOnly = importsTypes[folder]
     const later = folders.slice(at + 1).filter((each) => each !== typesOnly)
@@ -99,4 +97,4 @@ export function lintRules() {
   return `// Written by \`npm run fix\` from scripts/layers.ts.\n{\n  "overrides": [\n${rules.join(',\n')}\n  ]\n}\n`
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) writeFileSync(join(root, LINT_FILE), lintRules())
+if (import.meta.main) writeFileSync(join(root, LINT_FILE), lintRules())

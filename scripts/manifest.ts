@@ -1,17 +1,14 @@
-// @ts-check
 /** Reads a package.json. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/**
- * @typedef {object} Manifest
- * @property {string} name
- * @property {string} version
- * @property {string[]} workspaces
- * @property {Record<string, { types: string, default: string }>} exports
- * @property {Record<string, string>} devDependencies
- * @property {string | Record<string, string>} [bin]
- */
+interface Manifest {
+  name: string
+  version: string
+  workspaces: string[]
+  exports: Record<string, { types: string; default: string }>
+  devDependencies: Record<string, string>
+  bin?: string | Record<string, string>
+}
 
-/** @param {string} folder @returns {Manifest} */
-export const manifestOf = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+export const manifestOf = (folder: string): Manifest => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run mutants: applies each mutant (a deliberate bug) to the built code and reports which check or test catches it.
  *
@@ -25,21 +24,18 @@
  */
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
+import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles, type Mutant } from '../tests/mutants/catalogue.mjs'
 import { buildHash, Ledger } from '../tests/mutants/ledger.mjs'
 import { isTimeout, SeedRunner } from '../tests/mutants/processes.mjs'
 import { Progress } from '../tests/mutants/progress.mjs'
 import { checkProvedBy } from '../tests/mutants/proofs.mjs'
-import { Control, hunt } from '../tests/mutants/runner.mjs'
+import { Control, hunt, type Result } from '../tests/mutants/runner.mjs'
 import { hasHint, recordSeeds } from '../tests/mutants/seeds.mjs'
 import { document } from '../tests/mutants/table.mjs'
 import { build, tool } from './processes.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.ts'
 
-/** @typedef {import('../tests/mutants/catalogue.mjs').Mutant} Mutant */
-/** @typedef {import('../tests/mutants/runner.mjs').Result} Result */
-
-const values = readFlags(import.meta.url, {
+const values = readFlags(import.meta.filename, {
   only: { type: 'string', default: '' },
   'first-twenty': { type: 'boolean', default: false },
   seeds: { type: 'string' },
@@ -78,8 +74,7 @@ function list() {
   }
 }
 
-/** @param {string} key */
-async function replay(key) {
+async function replay(key: string) {
   const runner = new SeedRunner(mutantOf(key).key)
   const { invariant, message, tail } = await runner.run(values.profile, wholeNumber('seed', values.seed), false)
   runner.stop()
@@ -99,8 +94,7 @@ async function huntAll() {
   const ledger = new Ledger(buildHash())
   const control = new Control()
   const progress = new Progress(mutants.length)
-  /** @type {Result[]} */
-  const fresh = []
+  const fresh: Result[] = []
   const queue = [...mutants]
   const lane = async () => {
     for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
@@ -123,8 +117,7 @@ async function huntAll() {
   conclude(fresh, ledger, control.failures)
 }
 
-/** @returns {readonly Mutant[]} */
-function chosen() {
+function chosen(): readonly Mutant[] {
   const asked = values.only.split(',').filter((name) => name !== '')
   const names = values.quick ? QUICK : values['first-twenty'] ? [...FIRST_TWENTY, ...asked] : asked
   const mutants =
@@ -136,8 +129,7 @@ function chosen() {
   return mutants.filter((mutant) => (!values.checks || checkProvedBy(mutant.key) !== undefined) && !(values.stale && hasHint(mutant.key)))
 }
 
-/** @param {readonly Result[]} fresh @param {Ledger} ledger @param {readonly string[]} failures */
-function conclude(fresh, ledger, failures) {
+function conclude(fresh: readonly Result[], ledger: Ledger, failures: readonly string[]) {
   const survivors = fresh.filter(({ caught }) => caught === 'survivor').map(({ key }) => key)
   const found = fresh.filter(({ caught }) => caught === 'swarm' || caught === 'test').length
   const planted = fresh.filter(({ caught }) => caught !== 'unplantable').length

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * `pack-extras.ts add|remove` copies the documents into packages/balsa before packing, and removes them afterwards.
  * `npm pack --workspaces` and `npm pack` write tarballs of the same name, so their contents must match.
@@ -12,7 +11,7 @@ const BALSA = 'packages/balsa'
 
 for (const path of EXTRAS) rmSync(join(root, BALSA, path.replace(/\/.*/, '')), { recursive: true, force: true })
 if (process.argv[2] === 'add') {
-  const filter = (/** @type {string} */ path) => basename(path) !== '.env'
+  const filter = (path: string) => basename(path) !== '.env'
   for (const path of EXTRAS) cpSync(join(root, path), join(root, BALSA, path), { recursive: true, filter })
   unlinkSource(join(root, BALSA))
 }

@@ -1,11 +1,9 @@
-// @ts-check
 /**
  * The tarball has the manual, but not the source to which its pages link. `pack-pages.ts unlink` replaces those links by their paths
  * before npm packs, and `pack-pages.ts restore` puts the pages back.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { withLinksAsPaths } from './links.ts'
 import { root } from './processes.mjs'
 
@@ -23,11 +21,10 @@ export const EXTRAS = [
 
 const ORIGINALS = join(root, 'node_modules/.cache/balsa-pages.json')
 
-/** @param {string} path */
-const needsClone = (path) => /^(packages|scripts|tests|bench)\//.test(path) && !`${path}/`.startsWith('packages/proto/proto/')
+const needsClone = (path: string) => /^(packages|scripts|tests|bench)\//.test(path) && !`${path}/`.startsWith('packages/proto/proto/')
 
-/** Returns the pages in `folder` that link to the source, each with its text and its text for the tarball. @param {string} folder */
-function pagesToChange(folder) {
+/** Returns the pages in `folder` that link to the source, each with its text and its text for the tarball. */
+function pagesToChange(folder: string) {
   const pages = [...EXTRAS, ...readdirSync(join(folder, 'docs')).map((name) => `docs/${name}`)].filter((path) => path.endsWith('.md'))
   return pages.flatMap((page) => {
     const file = join(folder, page)
@@ -37,8 +34,7 @@ function pagesToChange(folder) {
   })
 }
 
-/** @param {string} folder */
-export function unlinkSource(folder) {
+export function unlinkSource(folder: string) {
   for (const { file, packed } of pagesToChange(folder)) writeFileSync(file, packed)
 }
 
@@ -50,7 +46,7 @@ function restore() {
   rmSync(ORIGINALS)
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   restore()
   if (process.argv[2] === 'unlink') {
     mkdirSync(dirname(ORIGINALS), { recursive: true })

@@ -1,4 +1,3 @@
-// @ts-check
 /** Writes docs/images/playground.png from the built page. Needs Chromium and pngquant. */
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'

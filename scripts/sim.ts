@@ -1,5 +1,4 @@
 #!/usr/bin/env node
-// @ts-check
 /**
  * npm run sim: runs whole clusters in virtual time under seeded faults. See docs/simulation.md.
  *
@@ -22,16 +21,14 @@
 import { fork, spawnSync } from 'node:child_process'
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { CHECKS } from '../tests/mutants/proofs.mjs'
 import { build, tool } from './processes.mjs'
 import { onCore } from './sim/on-core.ts'
 import { headCommit, seedOfCommit } from './sim/commit-seed.ts'
-import { DEPLOY, runProfile } from './sim/profiles.ts'
+import { DEPLOY, runProfile, type Report as SeedReport } from './sim/profiles.ts'
 import { bundleSimulator } from './sim/bundle.ts'
 import { readFlags, refuse, wholeNumber } from './usage.ts'
-
-/** @typedef {import('./sim/profiles.ts').Report} SeedReport */
 
 /**
  * V8 flags for workers. A larger young generation avoids copying a run's short-lived data. With one process per core, GC helper threads
@@ -56,7 +53,7 @@ const SEED_LIMIT_SECONDS = 1800
 const PROGRESS_MS = 30_000
 const env = { ...process.env, ...MEMORY }
 
-const values = readFlags(import.meta.url, {
+const values = readFlags(import.meta.filename, {
   seeds: { type: 'string', default: '100' },
   from: { type: 'string' },
   'from-commit': { type: 'boolean', default: false },
@@ -96,34 +93,28 @@ if (values.measure !== undefined) await measure(values.measure)
 else if (values.replay === undefined) await batch(firstSeed, wholeNumber('seeds', values.seeds))
 else await replay(wholeNumber('replay', values.replay))
 
-/** @param {string} what */
-async function measure(what) {
+async function measure(what: string) {
   const leadership = { transfer: 'printTransfer', failover: 'printFailover', idle: 'printIdle' }
   if (what === 'speed') {
     const { LOADS, printHead } = await import('./sim/speed.ts')
     printHead()
     for (const load of LOADS) alone(new URL('sim/speed.ts', import.meta.url), `printSpeed(${load}, ${wholeNumber('for', values.for)})`)
   } else if (Object.hasOwn(leadership, what)) {
-    const name = leadership[/** @type {keyof typeof leadership} */ (what)]
+    const name = leadership[what as keyof typeof leadership]
     alone(new URL('sim/leadership.ts', import.meta.url), `${name}(${wholeNumber('seeds', values.seeds)}, ${firstSeed})`)
   } else refuse(`--measure takes speed, ${Object.keys(leadership).join(', ')}, not ${what}`)
 }
 
-/**
- * Runs a measurement in a child process, because V8's heap flags must be set at start.
- * @param {URL} file @param {string} call
- */
-function alone(file, call) {
+/** Runs a measurement in a child process, because V8's heap flags must be set at start. */
+function alone(file: URL, call: string) {
   const code = `const made = await import(${JSON.stringify(file.href)}); if ((await made.${call}) === false) process.exitCode = 1`
   const { execPath, execArgv } = onCore(0, NODE_FLAGS)
   const { status } = spawnSync(execPath, [...execArgv, '--input-type=module', '--eval', code], { stdio: 'inherit', env })
   process.exitCode ||= status ?? 1
 }
 
-/** @param {number} seed */
-async function replay(seed) {
-  /** @type {string[]} */
-  const lines = []
+async function replay(seed: number) {
+  const lines: string[] = []
   const report = await runProfile(runSeed, seed, profile, (line) => lines.push(line))
   if (values.trace !== undefined) writeFileSync(values.trace, `${lines.join('\n')}\n`)
   if (report.violation === null) {
@@ -137,8 +128,7 @@ async function replay(seed) {
   process.exitCode = 1
 }
 
-/** @param {number} from @param {number} count */
-async function batch(from, count) {
+async function batch(from: number, count: number) {
   if (commit !== null) {
     const flags = `--from ${from} --seeds ${count}${profile === 'swarm' ? '' : ` --profile ${profile}`}`
     console.log(`seeds of commit ${commit.slice(0, 8)}; again: npm run sim -- ${flags}`)
@@ -146,8 +136,7 @@ async function batch(from, count) {
   const startedMs = performance.now()
   const coverage = new Coverage()
   const totals = { done: 0, diskFaults: 0, store: 0, failed: 0, virtualMs: 0, events: 0, ok: 0, fail: 0, unknown: 0 }
-  /** @param {SeedReport} report */
-  const take = (report) => {
+  const take = (report: SeedReport) => {
     totals.done++
     if (Object.keys(report.coverage).some((mark) => mark.startsWith('disk '))) totals.diskFaults++
     if ('store workload finished' in report.coverage) totals.store++
@@ -194,28 +183,24 @@ async function batch(from, count) {
   process.exitCode = 1
 }
 
-/** The reports in the file of `--resume`. A line that an interrupted run left incomplete lacks its end. @returns {SeedReport[]} */
-function passedEarlier() {
+/** The reports in the file of `--resume`. A line that an interrupted run left incomplete lacks its end. */
+function passedEarlier(): SeedReport[] {
   const text = values.resume !== undefined && existsSync(values.resume) ? readFileSync(values.resume, 'utf8') : ''
   return text.split('\n').flatMap((line) => (line.endsWith('};') ? [JSON.parse(line.slice(0, -1))] : []))
 }
 
-/**
- * Distributes seeds over the worker processes. Each gets its next seed when it finishes one.
- * @param {number[]} seeds @param {(report: SeedReport) => void} take
- */
-async function spread(seeds, take) {
+/** Distributes seeds over the worker processes. Each gets its next seed when it finishes one. */
+async function spread(seeds: number[], take: (report: SeedReport) => void) {
   const workers = Math.min(wholeNumber('jobs', values.jobs, 1), seeds.length)
   // Pin workers to cores only if they use all cores, because pinning does not help otherwise.
-  const placed = (/** @type {number} */ number) =>
-    workers < availableParallelism() ? { execArgv: NODE_FLAGS } : onCore(number, NODE_FLAGS)
+  const placed = (number: number) => (workers < availableParallelism() ? { execArgv: NODE_FLAGS } : onCore(number, NODE_FLAGS))
   const whole = await bundleSimulator()
   await Promise.all(
     Array.from(
       { length: workers },
       (_, number) =>
         new Promise((resolve, reject) => {
-          const worker = fork(fileURLToPath(new URL('sim/worker.ts', import.meta.url)), [whole], { ...placed(number), env })
+          const worker = fork(join(import.meta.dirname, 'sim/worker.ts'), [whole], { ...placed(number), env })
           let seed = seeds[0]
           // Count timer ticks instead of elapsed time, so that suspending the batch does not look like a hang.
           let seconds = 0
@@ -226,7 +211,7 @@ async function spread(seeds, take) {
             if (seed === undefined) worker.disconnect()
             else worker.send({ seed, profile })
           }
-          worker.on('message', (/** @type {SeedReport} */ report) => {
+          worker.on('message', (report: SeedReport) => {
             take(report)
             more()
           })
@@ -238,8 +223,7 @@ async function spread(seeds, take) {
   )
 }
 
-/** @param {InstanceType<typeof Coverage>} coverage */
-function summary(coverage) {
+function summary(coverage: InstanceType<typeof Coverage>) {
   const expected = expectedMarks()
   const missed = expected.filter((mark) => coverage.count(mark) === 0)
   const rare = expected.filter((mark) => coverage.count(mark) > 0 && coverage.count(mark) < 5)
@@ -250,8 +234,7 @@ function summary(coverage) {
   return missed.length
 }
 
-/** @param {SeedReport} report */
-function failure({ seed, profile: drawn, size, violation }) {
+function failure({ seed, profile: drawn, size, violation }: SeedReport) {
   if (violation === null) return ''
   const chosen = profile === 'swarm' ? '' : ` --profile ${profile}`
   return [

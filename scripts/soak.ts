@@ -1,4 +1,3 @@
-// @ts-check
 /** Makes `npm run soak` resumable. A suite that has passed counts for the whole release, so that a late fix does not restart the soak. */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -6,17 +5,25 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join, resolve } from 'node:path'
 import { isBuilt } from './build-stamp.ts'
 import { root } from './processes.mjs'
+import type { Suite } from './suites.ts'
 import { VERSION } from './version.ts'
 
-/** @typedef {{ folder: string, seed: string, commit: string }} Progress The first seed differs for each state of the source. */
+/** The first seed differs for each state of the source. */
+export interface Progress {
+  folder: string
+  seed: string
+  commit: string
+}
 
-/** @type {Buffer | undefined} */
-let firstState
+let firstState: Buffer | undefined
 
-/** Hashes the files of a checkout, with their uncommitted changes. @param {readonly string[]} ignored patterns of git paths */
-export function stateOf(ignored, checkout = root) {
+/**
+ * Hashes the files of a checkout, with their uncommitted changes.
+ * @param ignored patterns of git paths
+ */
+export function stateOf(ignored: readonly string[], checkout = root) {
   const paths = ['--', '.', ...ignored.map((pattern) => `:!${pattern}`)]
-  const git = (/** @type {string[]} */ ...args) => execFileSync('git', [...args, ...paths], { cwd: checkout, maxBuffer: 2 ** 28 })
+  const git = (...args: string[]) => execFileSync('git', [...args, ...paths], { cwd: checkout, maxBuffer: 2 ** 28 })
   const hash = createHash('sha256').update(git('ls-files', '--stage')).update(git('diff'))
   const untracked = String(git('ls-files', '-z', '--others', '--exclude-standard'))
     .split('\0')
@@ -25,25 +32,21 @@ export function stateOf(ignored, checkout = root) {
   return hash.digest()
 }
 
-/** The folder is in git's directory, where it outlasts the gate's `npm ci`. @returns {Progress} */
-function progressOfRelease() {
+/** The folder is in git's directory, where it outlasts the gate's `npm ci`. */
+function progressOfRelease(): Progress {
   const whole = stateOf([])
   firstState ??= whole
   if (!whole.equals(firstState)) throw new Error('the checkout has changed since the soak built it: resume it with `npm run soak`')
   if (!isBuilt(root)) throw new Error('the build is not that of this checkout: run `npm run build`')
-  const git = (/** @type {string[]} */ ...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim()
+  const git = (...args: string[]) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim()
   const folder = resolve(root, git('rev-parse', '--git-common-dir'), 'balsa-soak', VERSION)
   mkdirSync(folder, { recursive: true })
   const source = stateOf(['tests/', '*.test.ts', '*.md'])
   return { folder, seed: String(1_000_000 + (source.readUInt32BE() % 999_000_000)), commit: git('describe', '--always', '--dirty') }
 }
 
-/**
- * A suite that has passed runs again only if the command names it.
- * @param {string} name @param {(progress: Progress) => import('./suites.ts').Suite['run']} runnerOf
- * @returns {import('./suites.ts').Suite}
- */
-export const resumable = (name, runnerOf, progressOf = progressOfRelease) => ({
+/** A suite that has passed runs again only if the command names it. */
+export const resumable = (name: string, runnerOf: (progress: Progress) => Suite['run'], progressOf = progressOfRelease): Suite => ({
   name,
   async run(isNamed = false) {
     const progress = progressOf()

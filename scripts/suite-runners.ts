@@ -1,20 +1,21 @@
-// @ts-check
 /** Runs a program, Vitest or node:test as a suite, and counts its results. A suite that crashes, hangs or finds no tests has failed. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { root, run, tool } from './processes.mjs'
 
-/**
- * @typedef {object} Counts
- * @property {number} passed
- * @property {number} failed
- * @property {string} output
- * @property {string} [failures] the part of the output that is about failures
- * @property {string} [passedOn] the commit on which a soak suite has passed, if it did not run now
- * @property {string[]} [skipped] the names of the tests for which this machine lacks something
- * @property {{ file: string, elapsedMs: number }[]} [times]
- */
+export interface Counts {
+  passed: number
+  failed: number
+  output: string
+  /** The part of the output that is about failures. */
+  failures?: string
+  /** The commit on which a soak suite has passed, if it did not run now. */
+  passedOn?: string
+  /** The names of the tests for which this machine lacks something. */
+  skipped?: string[]
+  times?: { file: string; elapsedMs: number }[]
+}
 
 export const minutes = 60_000
 
@@ -24,41 +25,30 @@ export const NODE = [process.execPath, '--max-semi-space-size=64']
 /** How many node:test files run at once. It exceeds the number of cores, because they mostly wait for timers and disks. */
 const LANES = Math.min(8, availableParallelism() + 1)
 
-/**
- * Returns a suite that passes if the program exits with 0.
- * @param {readonly string[]} command
- * @param {{ deadlineMs?: number }} [options]
- */
-export function program(command, options = {}) {
+/** Returns a suite that passes if the program exits with 0. */
+export function program(command: readonly string[], options: { deadlineMs?: number } = {}) {
   return async () => {
     const { exitCode, output } = await run(command, { deadlineMs: 3 * minutes, ...options })
     return exitCode === 0 ? { passed: 1, failed: 0, output } : { passed: 0, failed: 1, output }
   }
 }
 
-/**
- * Returns a suite that runs Vitest with these filters and flags, and counts the results in its JSON report.
- * @param {readonly string[]} filters
- * @param {{ deadlineMs?: number, mayBeEmpty?: boolean }} [options]
- */
-export function vitest(filters, options = {}) {
+/** Returns a suite that runs Vitest with these filters and flags, and counts the results in its JSON report. */
+export function vitest(filters: readonly string[], options: { deadlineMs?: number; mayBeEmpty?: boolean } = {}) {
   const { deadlineMs = 5 * minutes, mayBeEmpty = false } = options
   return async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'balsa-test-'))
+    using scratch = mkdtempDisposableSync(join(tmpdir(), 'balsa-test-'))
+    const folder = scratch.path
     const report = join(folder, 'report.json')
-    try {
-      const reporters = ['--reporter=dot', '--reporter=json', `--outputFile.json=${report}`]
-      const command = [...NODE, tool('vitest'), 'run', '--passWithNoTests', ...reporters, ...filters]
-      const { exitCode, output } = await run(command, { deadlineMs })
-      return countVitest(readReport(report), exitCode, output, mayBeEmpty)
-    } finally {
-      rmSync(folder, { recursive: true, force: true })
-    }
+    const reporters = ['--reporter=dot', '--reporter=json', `--outputFile.json=${report}`]
+    const command = [...NODE, tool('vitest'), 'run', '--passWithNoTests', ...reporters, ...filters]
+    const { exitCode, output } = await run(command, { deadlineMs })
+    return countVitest(readReport(report), exitCode, output, mayBeEmpty)
   }
 }
 
-/** @param {string} path @returns {unknown} null if Vitest exited without writing a report. */
-function readReport(path) {
+/** @returns null if Vitest exited without writing a report. */
+function readReport(path: string): unknown {
   try {
     return JSON.parse(readFileSync(path, 'utf8'))
   } catch {
@@ -66,28 +56,24 @@ function readReport(path) {
   }
 }
 
-/**
- * @typedef {{ name?: string, status: string, startTime?: number, endTime?: number,
- *   assertionResults: { status: string, fullName?: string }[] }} VitestFile
- */
+interface VitestFile {
+  name?: string
+  status: string
+  startTime?: number
+  endTime?: number
+  assertionResults: { status: string; fullName?: string }[]
+}
 
-/**
- * @param {unknown} report
- * @param {number} exitCode
- * @param {string} output
- * @param {boolean} mayBeEmpty
- * @returns {Counts}
- */
-export function countVitest(report, exitCode, output, mayBeEmpty) {
+export function countVitest(report: unknown, exitCode: number, output: string, mayBeEmpty: boolean): Counts {
   if (report === null) return { passed: 0, failed: 1, output: `${output}\nno report: the suite crashed\n` }
-  const { testResults } = /** @type {{ testResults: VitestFile[] }} */ (report)
+  const { testResults } = report as { testResults: VitestFile[] }
   let passed = 0
   let failed = 0
   const skipped = []
   const times = []
   for (const { name = '', status, startTime = 0, endTime = 0, assertionResults } of testResults) {
     const file = relative(root, name).replaceAll('\\', '/')
-    const testsThat = (/** @type {string} */ result) => assertionResults.filter((test) => test.status === result)
+    const testsThat = (result: string) => assertionResults.filter((test) => test.status === result)
     passed += testsThat('passed').length
     // Count a file that cannot be loaded, or whose hooks fail, as one failure, although it has no failed test.
     failed += Math.max(testsThat('failed').length, status === 'failed' ? 1 : 0)
@@ -101,11 +87,10 @@ export function countVitest(report, exitCode, output, mayBeEmpty) {
 }
 
 let freeLanes = LANES
-/** @type {(() => void)[]} */
-const waiting = []
+const waiting: (() => void)[] = []
 
-/** Runs `work` once fewer than LANES test files are running across all suites. @template T @param {() => Promise<T>} work */
-async function inLane(work) {
+/** Runs `work` once fewer than LANES test files are running across all suites. */
+async function inLane<T>(work: () => Promise<T>) {
   if (freeLanes > 0) freeLanes--
   else await new Promise((resolve) => waiting.push(() => resolve(undefined)))
   try {
@@ -119,13 +104,17 @@ async function inLane(work) {
 
 /**
  * Returns a suite that runs a folder's `*.test.ts` and `*.test.mjs` files in parallel under node:test, each in its own process.
- * @param {string} folder
- * @param {{ deadlineMs?: number, env?: Record<string, string>, selects?: (file: string) => boolean }} [options]
- *   The deadline is for each file.
+ * @param options The deadline is for each file.
  */
-export function nodeTest(folder, { deadlineMs = 15 * minutes, env = {}, selects = () => true } = {}) {
-  /** @param {string} file @returns {Promise<Counts>} */
-  const runFile = async (file) => {
+export function nodeTest(
+  folder: string,
+  {
+    deadlineMs = 15 * minutes,
+    env = {},
+    selects = () => true,
+  }: { deadlineMs?: number; env?: Record<string, string>; selects?: (file: string) => boolean } = {},
+) {
+  const runFile = async (file: string): Promise<Counts> => {
     const { exitCode, output, elapsedMs } = await run([process.execPath, '--test-reporter=tap', file], { deadlineMs, env })
     const counts = countTap(`# ${file}\n${output}`, exitCode)
     return { ...counts, skipped: counts.skipped?.map((name) => `${file}: ${name}`) ?? [], times: [{ file, elapsedMs }] }
@@ -137,8 +126,7 @@ export function nodeTest(folder, { deadlineMs = 15 * minutes, env = {}, selects 
   }
 }
 
-/** @param {readonly Counts[]} parts @returns {Counts} */
-const sum = (parts) => ({
+const sum = (parts: readonly Counts[]): Counts => ({
   passed: parts.reduce((total, { passed }) => total + passed, 0),
   failed: parts.reduce((total, { failed }) => total + failed, 0),
   output: parts.map(({ output }) => output).join(''),
@@ -147,13 +135,12 @@ const sum = (parts) => ({
   times: parts.flatMap(({ times = [] }) => times),
 })
 
-/** @param {string} folder */
-function listTests(folder) {
+function listTests(folder: string) {
   try {
     const names = readdirSync(root + folder).filter((name) => /\.test\.(mjs|ts)$/.test(name))
     return names.sort().map((name) => `${folder}/${name}`)
   } catch (error) {
-    if (/** @type {NodeJS.ErrnoException} */ (error).code === 'ENOENT') return []
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
     throw error
   }
 }
@@ -161,10 +148,9 @@ function listTests(folder) {
 /** Matches a passing test in TAP output: its name, its result line and its diagnostics. */
 const PASSED_TEST = /^(?: *# Subtest: .*\n)?( *)ok \d+ .*\n\1 {2}---\n(?:.*\n)*?\1 {2}\.{3}\n/gm
 
-/** Parses the summary lines of node:test. @param {string} output @param {number} exitCode @returns {Counts} */
-export function countTap(output, exitCode) {
-  /** @param {string} label */
-  const count = (label) => {
+/** Parses the summary lines of node:test. */
+export function countTap(output: string, exitCode: number): Counts {
+  const count = (label: string) => {
     const found = [...output.matchAll(new RegExp(`^# ${label} (\\d+)$`, 'gm'))].at(-1)?.[1]
     return found === undefined ? undefined : Number(found)
   }

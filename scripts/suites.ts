@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * The test suites, in start order. Deadlines only catch hangs: each is at least twice the suite's time on two cores of the slowest known
  * machine, which has a third of the usual speed.
@@ -8,17 +7,18 @@
  */
 import { join } from 'node:path'
 import { SUITES as COMPAT_SUITES } from '../tests/compat/suites.mjs'
-import { PACKAGES } from './layers.ts'
-import { resumable } from './soak.ts'
-import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.ts'
+import { PACKAGES, type Package } from './layers.ts'
+import { resumable, type Progress } from './soak.ts'
+import { minutes, NODE, nodeTest, program, vitest, type Counts } from './suite-runners.ts'
 
-/**
- * @typedef {object} Suite
- * @property {string} name
- * @property {(isNamed?: boolean) => Promise<import('./suite-runners.ts').Counts>} run
- * @property {boolean} [overlaps] the next suite begins without waiting for this one
- * @property {boolean} [waits] it begins only when all earlier suites have ended
- */
+export interface Suite {
+  name: string
+  run: (isNamed?: boolean) => Promise<Counts>
+  /** The next suite begins without waiting for this one. */
+  overlaps?: boolean
+  /** It begins only when all earlier suites have ended. */
+  waits?: boolean
+}
 
 /** Options for suites in virtual time. They share the cores with each other, so their deadline must allow for all of them. */
 const VIRTUAL = { deadlineMs: 40 * minutes }
@@ -27,27 +27,22 @@ const SOAK = { deadlineMs: 12 * 60 * minutes }
 /** Turns off the machine's extra CAs, which the tests do not need and which cost every Node.js process 80 ms to load. */
 const NO_EXTRA_CAS = { NODE_EXTRA_CA_CERTS: '' }
 
-/** @param {string} name @param {...string} args */
-const script = (name, ...args) => [...NODE, `scripts/${name}.ts`, ...args]
+const script = (name: string, ...args: string[]) => [...NODE, `scripts/${name}.ts`, ...args]
 
 const SLOW = '.slow.test.'
 const LONG = '.long.test.'
 
-/** @param {string} file */
-const isForSoak = (file) => file.includes(LONG)
-/** @param {string} file */
-const isForGate = (file) => !isForSoak(file)
+const isForSoak = (file: string) => file.includes(LONG)
+const isForGate = (file: string) => !isForSoak(file)
 
-/** @param {...string} tiers */
-const withoutTiers = (...tiers) => tiers.map((tier) => `--exclude=**/*${tier}ts`)
-/** @param {readonly string[]} folders */
-const withoutFolders = (folders) => folders.map((folder) => `--exclude=${folder}/**`)
+const withoutTiers = (...tiers: string[]) => tiers.map((tier) => `--exclude=**/*${tier}ts`)
+const withoutFolders = (folders: readonly string[]) => folders.map((folder) => `--exclude=${folder}/**`)
 
 /** The tests of the deterministic packages and the playground use no real clock, so a busy machine cannot fail them. */
-const hasVirtualTime = (/** @type {import('./layers.ts').Package} */ { name, isDeterministic }) => isDeterministic || name === 'playground'
+const hasVirtualTime = ({ name, isDeterministic }: Package) => isDeterministic || name === 'playground'
 
-/** @param {boolean} isVirtual @param {number} timeoutMs for each test */
-function slowUnitTests(isVirtual, timeoutMs) {
+/** @param timeoutMs for each test */
+function slowUnitTests(isVirtual: boolean, timeoutMs: number) {
   const others = PACKAGES.filter((each) => hasVirtualTime(each) !== isVirtual).map(({ name }) => `packages/${name}`)
   return vitest([SLOW, ...withoutFolders(others), `--testTimeout=${timeoutMs}`], VIRTUAL)
 }
@@ -66,13 +61,12 @@ const SOAK_SCENARIOS = [
   'SnapshotRecover3B',
 ]
 
-/** @param {...string} args */
-const lab = (...args) => script('lab', '--quiet', '--no-build', ...args)
+const lab = (...args: string[]) => script('lab', '--quiet', '--no-build', ...args)
 
 const BUILD = { name: 'build', run: program(script('build')) }
 
-/** `npm test`: every package, and the quick course suites. Needs only Node.js. @type {readonly Suite[]} */
-export const quickSuites = [
+/** `npm test`: every package, and the quick course suites. Needs only Node.js. */
+export const quickSuites: readonly Suite[] = [
   BUILD,
   { name: 'lab', overlaps: true, run: program(lab('--skip', [...SLOW_SCENARIOS, ...SOAK_SCENARIOS].join()), VIRTUAL) },
   { name: 'unit', run: vitest(['packages/', ...withoutTiers(SLOW, LONG)], { deadlineMs: 20 * minutes }) },
@@ -81,9 +75,8 @@ export const quickSuites = [
 /**
  * `npm run test:full`: what `npm test` omits, except tests/tidy, which `npm run check` runs, and what is left to the soak. The suites in
  * virtual time use all the processor time that they get. Those on real clocks therefore begin when they have ended.
- * @type {readonly Suite[]}
  */
-export const fullSuites = [
+export const fullSuites: readonly Suite[] = [
   BUILD,
   { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '20'), VIRTUAL) },
   { name: 'sim-commit', overlaps: true, run: program(script('sim', '--no-build', '--from-commit', '--seeds', '10'), VIRTUAL) },
@@ -106,12 +99,11 @@ export const fullSuites = [
   { name: 'process', run: nodeTest('tests/process', { selects: isForGate, env: NO_EXTRA_CAS }) },
 ]
 
-/** @param {import('./soak.ts').Progress} progress */
-const freshSeeds = ({ seed, folder }) =>
+const freshSeeds = ({ seed, folder }: Progress) =>
   program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, `seeds-${seed}`)), SOAK)
 
-/** The tests that the gate leaves out, because they take long and rarely fail. @type {readonly Suite[]} */
-export const longSuites = [
+/** The tests that the gate leaves out, because they take long and rarely fail. */
+export const longSuites: readonly Suite[] = [
   { name: 'lab-long', run: program(lab('--filter', SOAK_SCENARIOS.join()), SOAK) },
   { name: 'unit-long', run: vitest([LONG, `--testTimeout=${20 * minutes}`], SOAK) },
   { name: 'release-long', run: nodeTest('tests/release', { selects: isForSoak }) },
@@ -119,8 +111,8 @@ export const longSuites = [
   { name: 'process-long', run: nodeTest('tests/process', { selects: isForSoak, env: NO_EXTRA_CAS }) },
 ]
 
-/** `npm run soak`: the suites that take hours or use fresh seeds. @type {readonly Suite[]} */
-export const soakSuites = [
+/** `npm run soak`: the suites that take hours or use fresh seeds. */
+export const soakSuites: readonly Suite[] = [
   BUILD,
   ...longSuites.map(({ name, run }) => resumable(`soak-${name}`, () => run)),
   // Each release of Node.js needs its own build of the previous Balsa. It comes first, because npm may need the extra CAs that the process

@@ -1,5 +1,4 @@
 #!/usr/bin/env node
-// @ts-check
 /**
  * `npm test [-- suite ...]`: the quick suites of suites.ts, or the named ones. The last line is always `N passed, N failed`.
  *
@@ -9,7 +8,8 @@
  *   --verbose   prints all output, not only that of failures
  */
 import { seconds } from './processes.mjs'
-import { fullSuites, longSuites, quickSuites, soakSuites } from './suites.ts'
+import type { Counts } from './suite-runners.ts'
+import { fullSuites, longSuites, quickSuites, soakSuites, type Suite } from './suites.ts'
 
 const FLAGS = ['--full', '--soak', '--times', '--verbose']
 const words = process.argv.slice(2)
@@ -24,8 +24,7 @@ if (unknown.length > 0) {
 const tier = soak ? soakSuites : full ? fullSuites : quickSuites
 const suites = wanted.length > 0 ? all.filter((suite) => wanted.includes(suite.name)) : tier
 
-/** @param {import('./suites.ts').Suite} suite @returns {Promise<import('./suite-runners.ts').Counts>} */
-async function runSuite(suite) {
+async function runSuite(suite: Suite): Promise<Counts> {
   try {
     return await suite.run(wanted.length > 0)
   } catch (error) {
@@ -38,15 +37,12 @@ const PROGRESS_MS = 60_000
 
 let passed = 0
 let failed = 0
-/** @type {Set<string>} */
-const running = new Set()
-/** @type {{ file: string, elapsedMs: number }[]} */
-const times = []
+const running = new Set<string>()
+const times: { file: string; elapsedMs: number }[] = []
 /** The output of all failures. It is printed again after the list of times, so that the tail of a truncated log shows it. */
 let failures = ''
 
-/** @param {import('./suites.ts').Suite} suite */
-async function runAndReport(suite) {
+async function runAndReport(suite: Suite) {
   const started = performance.now()
   running.add(suite.name)
   const { skipped = [], ...counts } = await runSuite(suite)

@@ -1,25 +1,20 @@
-// @ts-check
 /** The root package.json is the source of the release's version. `npm run fix` runs this script, which copies it to all other places. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { root } from './processes.mjs'
 
-/** @param {string} path */
-const read = (path) => readFileSync(join(root, path), 'utf8')
+const read = (path: string) => readFileSync(join(root, path), 'utf8')
 
-/** @type {string} */
-export const VERSION = JSON.parse(read('package.json')).version
+export const VERSION: string = JSON.parse(read('package.json')).version
 
-/** Matches a version number that follows `prefix`. @param {RegExp} prefix */
-const after = (prefix) => new RegExp(`(?<=${prefix.source})\\d+\\.\\d+\\.\\d+`, 'g')
+/** Matches a version number that follows `prefix`. */
+const after = (prefix: RegExp) => new RegExp(`(?<=${prefix.source})\\d+\\.\\d+\\.\\d+`, 'g')
 
 const IN_MANIFEST = after(/(?:"name": "(?:balsa|@balsa\/\w+)",|"packages\/balsa": \{)\s+"version": "|"@balsa\/\w+": "/)
 const IN_SOURCE = after(/const VERSION = '/)
 const IN_TARBALL_OR_IMAGE = after(/\bbalsa[-:]/)
 
-/** @type {[path: string, pattern: RegExp][]} */
-const COPIES = [
+const COPIES: [path: string, pattern: RegExp][] = [
   ['package-lock.json', IN_MANIFEST],
   ['packages/cli/src/version.ts', IN_SOURCE],
   ['packages/server/src/base/version.ts', IN_SOURCE],
@@ -31,7 +26,7 @@ for (const path of ['README.md', 'docs/deployment.md', 'docs/tools.md', 'docs/tu
 /** Returns the distinct versions that each file in COPIES names. */
 export const copiedVersions = () => COPIES.map(([path, pattern]) => ({ path, versions: [...new Set(read(path).match(pattern))] }))
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   for (const [path, pattern] of COPIES) {
     const text = read(path).replace(pattern, VERSION)
     if (text !== read(path)) writeFileSync(join(root, path), text)

@@ -1,4 +1,3 @@
-// @ts-check
 /** `node scripts/with-node.ts MAJOR|newest COMMAND...` runs a command with another release of Node.js, from conda-forge. */
 import { preferCondaForge } from '../tests/compat/programs.mjs'
 import { run } from './processes.mjs'

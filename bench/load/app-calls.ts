@@ -1,17 +1,31 @@
-// @ts-check
 /** One application process of bench/apps.ts. It opens the client that its argument describes, and runs the loads that it is sent. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Store } from 'balsa'
+import type { EtcdTransaction, Redis } from './client-types.ts'
 import { untilDurable } from './valkey.ts'
 
-/**
- * @typedef {{ client: 'balsa' | 'raft' | 'etcd' | 'valkey', from: string, number: number, options: any, stores?: number }} App
- *   `from` is where the client resolves, and `stores` is how many clients this process opens
- * @typedef {{ work: string, callers: number, seconds: number, calls?: number }} Load
- *   runs until it has reached both `seconds` and `calls`
- * @typedef {Record<string, (key: string) => unknown>} Calls
- */
+export interface App {
+  client: 'balsa' | 'raft' | 'etcd' | 'valkey'
+  /** Where the client resolves. */
+  from: string
+  number: number
+  /** Those of Balsa's `openStore` or `connect`, or the following. */
+  options: { endpoints?: string[]; endpoint?: string; isDurable?: boolean; [option: string]: unknown }
+  /** How many clients this process opens. */
+  stores?: number
+}
+
+/** Runs until it has reached both `seconds` and `calls`. */
+export interface Load {
+  work: string
+  callers: number
+  seconds: number
+  calls?: number
+}
+
+type Calls = Record<string, (key: string) => unknown>
 
 const VALUE = 'x'.repeat(256)
 const HOUR_MS = 3_600_000
@@ -24,24 +38,22 @@ const SESSIONS = 100_000
 /** Mirror reads per event-loop iteration. The reader yields between these batches, so that the mirror can receive updates. */
 const MIRROR_READS = 10_000
 
-/** @type {App} */
-const { client, from, number, options, stores = 1 } = JSON.parse(process.argv[2] ?? '{}')
+const { client, from, number, options, stores = 1 }: App = JSON.parse(process.argv[2] ?? '{}')
 const load = createRequire(join(from, 'package.json'))
-/** @type {any} */
-let lastStore = null
+let lastStore: Store | undefined
 
-/** Resolves the calls that wait for their own message. @type {Map<string, (value?: unknown) => void>} */
-const awaited = new Map()
-const received = (/** @type {string} */ message) => awaited.get(message)?.()
+/** Resolves the calls that wait for their own message. */
+const awaited = new Map<string, (value?: unknown) => void>()
+const received = (message: string) => awaited.get(message)?.()
 
-/** @returns {Promise<Calls>} */
-async function balsaCalls() {
+async function balsaCalls(): Promise<Calls> {
   const { connect, openStore } = load('balsa')
-  const store = await ('endpoints' in options ? connect(options) : openStore(options))
+  const store: Store = await ('endpoints' in options ? connect(options) : openStore(options))
   lastStore = store
-  const channel = () => store.channel('messages')
+  const channel = () => store.channel<string>('messages')
   return {
-    busy: (key) => store.json().updateMany([STOCK, key], ([stock = 0]) => [stock - 1, VALUE], { deadlineMs: HOUR_MS }),
+    busy: (key) =>
+      store.json<number | string>().updateMany([STOCK, key], ([stock = 0]) => [Number(stock) - 1, VALUE], { deadlineMs: HOUR_MS }),
     limit: (key) => store.increment(key, 1, { windowMs: HOUR_MS }),
     renew: (key) => store.touch(key, HOUR_MS),
     publish: (message) => channel().publish(message),
@@ -58,10 +70,10 @@ async function balsaCalls() {
   }
 }
 
-/** Raft alone: a replica on the application's thread, whose state machine keeps nothing. @returns {Promise<Calls>} */
-async function raftCalls() {
+/** Raft alone: a replica on the application's thread, whose state machine keeps nothing. */
+async function raftCalls(): Promise<Calls> {
   const stateMachine = {
-    apply: (/** @type {unknown[]} */ batch) => batch.map(() => null),
+    apply: (batch: unknown[]) => batch.map(() => null),
     query: () => null,
     async *snapshot() {},
     restore: async () => undefined,
@@ -71,14 +83,13 @@ async function raftCalls() {
   return { put: (key) => replica.propose(Buffer.from(key + VALUE)), get: (key) => replica.read(key) }
 }
 
-/** @returns {Promise<Calls>} */
-async function etcdCalls() {
+async function etcdCalls(): Promise<Calls> {
   const etcd = new (load('etcd3').Etcd3)({ hosts: options.endpoints })
   const grant = async () => (await etcd.leaseClient.leaseGrant({ TTL: HOUR_MS / 1000 })).ID
-  const write = (/** @type {string} */ key) => etcd.put(key).value(VALUE)
+  const write = (key: string) => etcd.put(key).value(VALUE)
   return {
     busy: (key) =>
-      etcd.stm({ retries: Infinity }).transact(async (/** @type {any} */ transaction) => {
+      etcd.stm({ retries: Infinity }).transact(async (transaction: EtcdTransaction) => {
         await transaction.put(STOCK).value(Number(await transaction.get(STOCK).string()) - 1)
         await transaction.put(key).value(VALUE)
       }),
@@ -93,7 +104,7 @@ async function etcdCalls() {
     renew: (key) => grant().then((lease) => etcd.put(key).lease(lease).touch()),
     publish: (message) => etcd.put('messages').value(message).exec(),
     subscribe: async () =>
-      (await etcd.watch().key('messages').create()).on('put', (/** @type {any} */ { value }) => received(String(value))),
+      (await etcd.watch().key('messages').create()).on('put', ({ value }: { value: Buffer }) => received(String(value))),
     put: (key) => write(key).exec(),
     get: (key) => etcd.get(key).buffer(),
     ttl: (key) => grant().then((lease) => write(key).lease(lease).exec()),
@@ -104,14 +115,12 @@ async function etcdCalls() {
 /**
  * Updates the stock with WATCH and MULTI, which need a connection for each call. A process's calls take turns, so that they do not conflict
  * with each other, but the next does not wait for the fsync.
- * @param {any} valkey @returns {Calls[string]}
  */
-function valkeySale(valkey) {
-  /** @type {any[]} */
-  const idle = []
+function valkeySale(valkey: Redis): Calls[string] {
+  const idle: Redis[] = []
   let turn = Promise.resolve()
-  const sell = async (/** @type {any} */ connection, /** @type {string} */ key) => {
-    for (let done = null; done === null;) {
+  const sell = async (connection: Redis, key: string) => {
+    for (let done: unknown = null; done === null;) {
       const [, [stock]] = await Promise.all([connection.watch(STOCK, key), connection.mget(STOCK, key)])
       done = await connection
         .multi()
@@ -128,25 +137,21 @@ function valkeySale(valkey) {
   }
 }
 
-/** @returns {Promise<Calls>} */
-async function valkeyCalls() {
+async function valkeyCalls(): Promise<Calls> {
   const valkey = new (load('ioredis'))(options.endpoint, { enableAutoPipelining: true })
   // Ignore connection errors: ioredis reconnects until the server listens, and a later failure rejects a call.
   valkey.on('error', () => undefined)
   // WAITAOF blocks its connection, so reads have their own.
   const reader = valkey.duplicate().on('error', () => undefined)
   while (((await valkey.info('replication')).match(/state=online/g)?.length ?? 0) < (options.isDurable ? 2 : 0)) await sleep(100)
-  /**
-   * The pending WAITAOF (fsync on the primary and a replica), shared by one event-loop iteration's writes.
-   * @type {Promise<unknown> | null}
-   */
-  let barrier = null
+  /** The pending WAITAOF (fsync on the primary and a replica), shared by one event-loop iteration's writes. */
+  let barrier: Promise<unknown> | null = null
   const synced = () =>
     (barrier ??= new Promise((resolve) => setImmediate(resolve)).then(() => {
       barrier = null
       return untilDurable((command) => valkey.call(...command))
     }))
-  const write = (/** @type {Promise<unknown>} */ sent) => (options.isDurable ? Promise.all([sent, synced()]) : sent)
+  const write = (sent: Promise<unknown>) => (options.isDurable ? Promise.all([sent, synced()]) : sent)
   valkey.defineCommand('release', { numberOfKeys: 1, lua: "return redis.call('get',KEYS[1])==ARGV[1] and redis.call('del',KEYS[1]) or 0" })
   const count = "local n=redis.call('incr',KEYS[1]) redis.call('pexpire',KEYS[1],ARGV[1],'NX') return {n,redis.call('pttl',KEYS[1])}"
   valkey.defineCommand('count', { numberOfKeys: 1, lua: count })
@@ -159,7 +164,7 @@ async function valkeyCalls() {
     subscribe: () =>
       valkey
         .duplicate()
-        .on('message', (/** @type {string} */ _, /** @type {string} */ message) => received(message))
+        .on('message', (_: string, message: string) => received(message))
         .subscribe('messages'),
     put: (key) => write(valkey.set(key, VALUE)),
     get: (key) => reader.getBuffer(key),
@@ -175,7 +180,7 @@ const open = { balsa: balsaCalls, raft: raftCalls, etcd: etcdCalls, valkey: valk
 const clients = await Promise.all(Array.from({ length: stores }, open))
 const [calls = {}] = clients
 let next = 0
-const nextKey = (/** @type {string} */ prefix) => `${prefix}/${number}/${next++ % KEYS}`
+const nextKey = (prefix: string) => `${prefix}/${number}/${next++ % KEYS}`
 
 let nextSession = number
 
@@ -188,10 +193,8 @@ async function fillSessions() {
 }
 
 let nextMessage = 0
-/** @type {unknown} */
-let subscription
-/** @type {Promise<unknown> | undefined} */
-let ownSessions
+let subscription: unknown
+let ownSessions: Promise<unknown> | undefined
 
 /** Writes the keys of the session load. */
 async function logIn() {
@@ -201,8 +204,8 @@ async function logIn() {
   await Promise.all(Array.from({ length: 50 }, writer))
 }
 
-/** Publishes a message, and waits until it has come back to this process. @param {Calls} own */
-async function roundTrip(own) {
+/** Publishes a message, and waits until it has come back to this process. */
+async function roundTrip(own: Calls) {
   const message = `${number}/${nextMessage++}/${VALUE}`
   await Promise.all([new Promise((resolve) => awaited.set(message, resolve)), own['publish']?.(message)])
   awaited.delete(message)
@@ -218,16 +221,15 @@ for (const each of clients) {
   each['message'] = () => roundTrip(each)
 }
 
-/** @param {Load} load */
-async function timed({ work, callers, seconds, calls: least = 0 }) {
+async function timed({ work, callers, seconds, calls: least = 0 }: Load) {
   if (work === 'mixed') await fillSessions()
   if (work === 'session') await (ownSessions ??= logIn())
   if (work === 'message') await (subscription ??= calls['subscribe']?.(''))
-  const mirror = work === 'mirror' ? await lastStore.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : null
+  const mirror = work === 'mirror' ? await lastStore?.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : undefined
   const prefix = { get: 'put', session: 'login' }[work] ?? work
   const [startMs, first, cpu] = [performance.now(), next, process.cpuUsage()]
-  const caller = async (/** @type {Calls} */ own) => {
-    const call = mirror === null ? own[work] : () => readMirror(mirror)
+  const caller = async (own: Calls) => {
+    const call = mirror === undefined ? own[work] : () => readMirror(mirror)
     while (next - first < least || performance.now() - startMs < 1000 * seconds) await call?.(nextKey(prefix))
   }
   await Promise.all(clients.flatMap((own) => Array.from({ length: callers }, () => caller(own))))
@@ -237,13 +239,12 @@ async function timed({ work, callers, seconds, calls: least = 0 }) {
   return { ...report, rss: process.memoryUsage.rss() }
 }
 
-/** @param {{ get(key: string): unknown }} mirror */
-function readMirror(mirror) {
+function readMirror(mirror: { get(key: string): unknown }) {
   for (let read = 1; read < MIRROR_READS; read++) if (mirror.get(nextKey('put')) === null) throw new Error('the mirror lacks a key')
   return new Promise((resolve) => setImmediate(resolve))
 }
 
 for (let key = 0; key < KEYS; key += 50) await Promise.all(Array.from({ length: 50 }, () => calls['put']?.(nextKey('put'))))
-process.on('message', (given) => void timed(/** @type {Load} */ (given)).then((report) => process.send?.(report)))
+process.on('message', (given) => void timed(given as Load).then((report) => process.send?.(report)))
 process.on('disconnect', () => process.exit())
 process.send?.({ calls: 0, rate: 0, cpuUs: 0, rss: process.memoryUsage.rss() })

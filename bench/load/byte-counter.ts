@@ -1,4 +1,3 @@
-// @ts-check
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 
@@ -6,9 +5,9 @@ import { text } from 'node:stream/consumers'
 export function byteCounter() {
   let bytes = 0
   return {
-    apply: (/** @type {readonly { command: Uint8Array }[]} */ batch) => batch.map(({ command }) => (bytes += command.length)),
+    apply: (batch: readonly { command: Uint8Array }[]) => batch.map(({ command }) => (bytes += command.length)),
     query: () => bytes,
     snapshot: () => Readable.from([Buffer.from(String(bytes))]),
-    restore: async (/** @type {AsyncIterable<Uint8Array>} */ chunks) => void (bytes = Number(await text(chunks))),
+    restore: async (chunks: AsyncIterable<Uint8Array>) => void (bytes = Number(await text(chunks))),
   }
 }

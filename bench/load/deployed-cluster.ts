@@ -1,4 +1,3 @@
-// @ts-check
 /** Starts a Balsa or etcd cluster with default settings and mutual TLS, and puts it under load with etcd's Go client. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,10 +12,16 @@ import { cpuMsOf } from './servers.ts'
 /** The wait after a load before CPU time is read, so that deferred work, such as a flush, counts toward that load. */
 const SETTLE_MS = 1000
 
-/** @typedef {{ rate: number, p99: number, cpuUs: number, errors: number, memoryMiB: number }} Turn */
+export interface Turn {
+  rate: number
+  p99: number
+  cpuUs: number
+  errors: number
+  memoryMiB: number
+}
 
-/** Puts the certificates and the compiled load generator into `directory`. @param {string} directory */
-export function prepareLoad(directory) {
+/** Puts the certificates and the compiled load generator into `directory`. */
+export function prepareLoad(directory: string) {
   for (const [name, source] of Object.entries({ 'ca.pem': 'ca.pem', 'cert.pem': 'server.pem', 'key.pem': 'server.key' }))
     copyFileSync(join(root, 'packages/host/src/testdata/tls', source), join(directory, name))
   try {
@@ -27,14 +32,19 @@ export function prepareLoad(directory) {
   }
 }
 
-/** @param {number} pid */
-const anonymousMiB = (pid) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+const anonymousMiB = (pid: number) => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
 
-/**
- * @param {{ name: string, command: readonly string[], directory: string, size: number, keys: number, valuePercent?: number,
- *   keyPadding?: number }} options
- */
-export async function deployCluster({ name, command, directory: cwd, size, keys, valuePercent = 100, keyPadding = 0 }) {
+interface Deployment {
+  name: string
+  command: readonly string[]
+  directory: string
+  size: number
+  keys: number
+  valuePercent?: number
+  keyPadding?: number
+}
+
+export async function deployCluster({ name, command, directory: cwd, size, keys, valuePercent = 100, keyPadding = 0 }: Deployment) {
   const [program = '', ...args] = command
   const data = ['-k', String(keys), '-v', String(valuePercent), '-p', String(keyPadding)]
   const members = []
@@ -66,7 +76,7 @@ export async function deployCluster({ name, command, directory: cwd, size, keys,
     /** Scrapes the first member. */
     async metrics() {
       const { out } = await execute('curl', [...curl, `${endpoints[0]}/metrics`], { cwd })
-      return (/** @type {string} */ metric) => Number(new RegExp(`^${metric} (\\S+)`, 'm').exec(out)?.[1])
+      return (metric: string) => Number(new RegExp(`^${metric} (\\S+)`, 'm').exec(out)?.[1])
     },
     /** Suspends the members and flushes their dirty pages, so that they use no CPU or disk while another cluster is measured. */
     pause() {
@@ -82,9 +92,9 @@ export async function deployCluster({ name, command, directory: cwd, size, keys,
     },
     /**
      * Runs a load until `seconds` have passed and each caller has made `calls`.
-     * @param {string} workload `name:callers` @param {number} seconds @returns {Promise<Turn>}
+     * @param workload `name:callers`
      */
-    async load(workload, seconds, calls = 0) {
+    async load(workload: string, seconds: number, calls = 0): Promise<Turn> {
       const [work = '', callers = '1'] = workload.split(':')
       const before = cpuMs()
       const length = ['-s', String(seconds), '-n', String(calls)]

@@ -1,4 +1,3 @@
-// @ts-check
 /** One process of bench/groups.ts: a `Host`, or a lone `Replica` with the same options. It responds to each message with one result. */
 import { createRequire } from 'node:module'
 import { byteCounter } from './byte-counter.ts'
@@ -10,27 +9,23 @@ const { kind, addresses, ...given } = JSON.parse(process.argv[2] ?? '')
 const options = { ...given, stateMachine: byteCounter, exactlyOnce: true }
 const opened = await (kind === 'host' ? Host.open({ ...options, hosts: addresses }) : Replica.open({ ...options, members: addresses }))
 
-/** @type {Record<string, (...values: any[]) => Promise<unknown>>} */
 const calls = {
-  /** @param {string[]} names */
-  async create(names) {
+  async create(names: string[]) {
     const queue = names.values()
     const createAll = async () => {
       for (const name of queue) await opened.create(name)
     }
     await Promise.all(Array.from({ length: CREATORS }, createAll))
   },
-  /** @param {string[]} names */
-  async open(names) {
+  async open(names: string[]) {
     await Promise.all(names.map((name) => opened.group(name)))
   },
-  /** @param {string[]} names */
-  async write(names) {
+  async write(names: string[]) {
     await Promise.all(names.map(async (name) => (await opened.group(name)).propose(new Uint8Array(1))))
   },
   list: () => opened.list({ stale: true }),
-  /** Returns 0 unless this process leads. @param {string} name @param {string} load @param {number} ms */
-  async rate(name, load, ms) {
+  /** Returns 0 unless this process leads. */
+  async rate(name: string, load: string, ms: number) {
     const replica = kind === 'host' ? await opened.group(name) : opened
     const [bytes = 0, callers = 0] = load.split(':').map(Number)
     const command = new Uint8Array(bytes)
@@ -38,8 +33,9 @@ const calls = {
   },
 }
 
-process.on('message', (/** @type {[string, ...unknown[]]} */ [call, ...values]) => {
-  void calls[call]?.(...values).then((result) => process.send?.({ result }))
+process.on('message', ([call, ...values]: [keyof typeof calls, ...unknown[]]) => {
+  const run = calls[call] as (...values: unknown[]) => Promise<unknown>
+  void run(...values).then((result) => process.send?.({ result }))
 })
 process.on('disconnect', () => process.exit())
 process.send?.({})

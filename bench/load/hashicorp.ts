@@ -1,4 +1,3 @@
-// @ts-check
 /** Builds hashicorp-member.go from the sources in Debian 13, whose hashicorp/raft batches proposals. It installs nothing in the system. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'

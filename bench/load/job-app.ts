@@ -1,13 +1,15 @@
-// @ts-check
 /** An application that adds and runs no-op jobs, for bench/jobs.ts. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { openStore, Store, Tick } from 'balsa'
 
-/**
- * @typedef {{ store?: import('balsa').Store, add(group?: string): Promise<unknown>, work(concurrency: number): () => Promise<unknown>,
- * left(): Promise<number> }} Jobs
- */
+interface Jobs {
+  store?: Store
+  add(group?: string): Promise<unknown>
+  work(concurrency: number): () => Promise<unknown>
+  left(): Promise<number>
+}
 
 const DATA = { padding: 'x'.repeat(100) }
 const { from, options, module = 'balsa' } = JSON.parse(process.argv[2] ?? '')
@@ -18,9 +20,8 @@ function handle() {
   if (isAdding) void jobs.add()
 }
 
-/** @returns {Promise<Jobs>} */
-async function balsa() {
-  const store = await /** @type {typeof import('balsa')} */ (await import(module)).openStore(options)
+async function balsa(): Promise<Jobs> {
+  const store = await ((await import(module)) as { openStore: typeof openStore }).openStore(options)
   const queue = store.queue('bench')
   return {
     store,
@@ -33,8 +34,7 @@ async function balsa() {
   }
 }
 
-/** @returns {Jobs} */
-function bullmq() {
+function bullmq(): Jobs {
   const { Queue, Worker } = createRequire(join(from, 'index.js'))('bullmq')
   const queue = new Queue('bench', { connection: options, defaultJobOptions: { removeOnComplete: true } })
   return {
@@ -49,17 +49,22 @@ function bullmq() {
 
 const jobs = from === undefined ? await balsa() : bullmq()
 
-/** @param {number} count @param {string} [group] */
-const add = (count, group) => Promise.all(Array.from({ length: count }, () => jobs.add(group)))
+const add = (count: number, group?: string) => Promise.all(Array.from({ length: count }, () => jobs.add(group)))
 
 async function untilEmpty() {
   while ((await jobs.left()) > 0) await sleep(20)
 }
 
-/** @typedef {{ seeds: number, concurrency: number, ms: number, atMs: number, group?: string }} Turn */
+interface Turn {
+  seeds: number
+  concurrency: number
+  ms: number
+  atMs: number
+  group?: string
+}
 
-/** Runs the jobs that `fill` has added. @param {Turn} turn */
-async function drain({ concurrency }) {
+/** Runs the jobs that `fill` has added. */
+async function drain({ concurrency }: Turn) {
   const [startMs, before] = [performance.now(), done]
   const close = jobs.work(concurrency)
   await untilEmpty()
@@ -68,8 +73,8 @@ async function drain({ concurrency }) {
   return perSecond
 }
 
-/** Returns jobs per second while each handler adds the next job, which keeps the number of jobs constant. @param {Turn} turn */
-async function circulate({ seeds, concurrency, ms }) {
+/** Returns jobs per second while each handler adds the next job, which keeps the number of jobs constant. */
+async function circulate({ seeds, concurrency, ms }: Turn) {
   const close = jobs.work(concurrency)
   isAdding = true
   await add(seeds)
@@ -83,8 +88,8 @@ async function circulate({ seeds, concurrency, ms }) {
   return perSecond
 }
 
-/** Like `drain`, but returns the CPU time in ms. @param {Turn} turn */
-async function cost({ concurrency }) {
+/** Like `drain`, but returns the CPU time in ms. */
+async function cost({ concurrency }: Turn) {
   const before = process.cpuUsage()
   const close = jobs.work(concurrency)
   while ((await jobs.left()) > 0) await sleep(200)
@@ -93,18 +98,15 @@ async function cost({ concurrency }) {
   return (user + system) / 1000
 }
 
-/** Declares `seeds` schedules that are due at `atMs`, and reports how late each tick starts here. @param {Turn} turn */
-function schedule({ seeds, atMs }) {
-  const report = (/** @type {import('balsa').Tick} */ tick) => process.send?.({ lateMs: Date.now() - tick.scheduledAt.getTime() })
+/** Declares `seeds` schedules that are due at `atMs`, and reports how late each tick starts here. */
+function schedule({ seeds, atMs }: Turn) {
+  const report = (tick: Tick) => process.send?.({ lateMs: Date.now() - tick.scheduledAt.getTime() })
   const pattern = `${new Date(atMs).getUTCSeconds()} * * * * *`
   for (let n = 0; n < seeds; n++) jobs.store?.cron(`s${n}`, pattern, report)
   return Promise.resolve(0)
 }
 
-const STEPS = { circulate, drain, cost, schedule, fill: (/** @type {Turn} */ { seeds, group }) => add(seeds, group).then(() => 0) }
-process.on(
-  'message',
-  (/** @type {Turn & { step: keyof typeof STEPS }} */ turn) => void STEPS[turn.step](turn).then((rate) => process.send?.(rate)),
-)
+const STEPS = { circulate, drain, cost, schedule, fill: ({ seeds, group }: Turn) => add(seeds, group).then(() => 0) }
+process.on('message', (turn: Turn & { step: keyof typeof STEPS }) => void STEPS[turn.step](turn).then((rate) => process.send?.(rate)))
 process.on('disconnect', () => process.exit())
 process.send?.(0)

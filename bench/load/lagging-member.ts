@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * One measurement of bench/catch-up.ts. It runs on the hub of a private network, as do two members. The third runs on the hub's only host.
  * It prints `filled`, waits for a line of input, and prints its figures as JSON. Both servers are called through etcd's JSON gateway.
@@ -9,12 +8,30 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { sleep, until } from '../../tests/support/local-cluster.mjs'
 
-/**
- * @typedef {{ command: string[], isEtcd: boolean, mbit: number, megabytes: number, writes: number, callers: number, limitMs: number,
- *   directory: string, hubIp: string, hostIp: string, hostPid: string }} Setting
- * @typedef {{ ms: number | null, crossedBytes: number, stateBytes: number, writtenBytes: number, failedWrites: number, elections: number,
- *   snapshots: number, keptRate: number | null }} Figures
- */
+export interface Setting {
+  command: string[]
+  isEtcd: boolean
+  mbit: number
+  megabytes: number
+  writes: number
+  callers: number
+  limitMs: number
+  directory: string
+  hubIp: string
+  hostIp: string
+  hostPid: string
+}
+
+export interface Figures {
+  ms: number | null
+  crossedBytes: number
+  stateBytes: number
+  writtenBytes: number
+  failedWrites: number
+  elections: number
+  snapshots: number
+  keptRate: number | null
+}
 
 const VALUE_BYTES = 10_000
 const VALUES_PER_MEGABYTE = 1e6 / VALUE_BYTES
@@ -25,9 +42,10 @@ const USUAL_RATE_MS = 2000
 /** The hub's end of the link to the host. */
 const LINK = 'to0'
 
-/** @type {Setting} */
-const { command, isEtcd, mbit, megabytes, writes, callers, limitMs, directory, hubIp, hostIp, hostPid } = JSON.parse(process.argv[2] ?? '')
-const memberAt = (/** @type {string} */ name, /** @type {string} */ ip, /** @type {number} */ port) => ({
+const { command, isEtcd, mbit, megabytes, writes, callers, limitMs, directory, hubIp, hostIp, hostPid }: Setting = JSON.parse(
+  process.argv[2] ?? '',
+)
+const memberAt = (name: string, ip: string, port: number) => ({
   name,
   client: `http://${ip}:${port}`,
   peer: `http://${ip}:${port + 1}`,
@@ -39,8 +57,7 @@ const ownFlags = isEtcd
   ? ['--snapshot-count=1000', '--quota-backend-bytes=8500000000', '--logger=zap']
   : ['--insecure', `--max-log-bytes=${Math.min(64 * 2 ** 20, (megabytes * 1e6) / 8)}`]
 
-/** @param {typeof first} member */
-function start(member) {
+function start(member: typeof first) {
   const { name, client, peer } = member
   const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`]
   const cluster = [
@@ -54,24 +71,24 @@ function start(member) {
   return child
 }
 
-/** Returns the response, or null after any failure. @param {typeof first} member @param {string} path @returns {Promise<any>} */
-async function call({ client }, path, body = {}) {
+/** Returns the response, or null after any failure. */
+async function call<Result>({ client }: typeof first, path: string, body = {}): Promise<Result | null> {
   const request = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(10_000) }
   try {
     const response = await fetch(`${client}/v3/${path}`, request)
-    const result = await response.json()
+    const result = (await response.json()) as Result
     return response.ok ? result : null
   } catch {
     return null
   }
 }
 
-const statusOf = (/** @type {typeof first} */ member) => call(member, 'maintenance/status')
+const statusOf = (member: typeof first) =>
+  call<Record<'raftTerm' | 'raftAppliedIndex' | 'dbSizeInUse', string>>(member, 'maintenance/status')
 let keys = 0
-const newKey = (/** @type {number} */ bytes) => ({ key: btoa(`key/${keys++}`), value: randomBytes(bytes).toString('base64') })
+const newKey = (bytes: number) => ({ key: btoa(`key/${keys++}`), value: randomBytes(bytes).toString('base64') })
 
-/** @param {number} count @param {number} callers @param {string} path @param {() => object} bodyOf */
-async function repeat(count, callers, path, bodyOf) {
+async function repeat(count: number, callers: number, path: string, bodyOf: () => object) {
   let left = count
   const caller = async () => {
     while (left-- > 0) {
@@ -132,8 +149,7 @@ async function startCallers() {
   return () => takeRate() / usual
 }
 
-/** @returns {Promise<Figures>} */
-async function measure() {
+async function measure(): Promise<Figures> {
   const tbf = ['rate', `${mbit}mbit`, 'burst', '32kb', 'latency', '100ms']
   if (mbit > 0) execFileSync('tc', ['qdisc', 'add', 'dev', LINK, 'root', 'tbf', ...tbf])
   const keptRate = await startCallers()
@@ -145,8 +161,8 @@ async function measure() {
   }
   if (writes > 0) setInterval(() => void write(), 1000 / writes)
   const ms = await catchUp()
-  const figures = { ms, keptRate: keptRate(), crossedBytes: sentBytes() - bytesBefore, stateBytes: Number(before.dbSizeInUse), ...load }
-  const elections = (await statusOf(first)).raftTerm - before.raftTerm
+  const figures = { ms, keptRate: keptRate(), crossedBytes: sentBytes() - bytesBefore, stateBytes: Number(before?.dbSizeInUse), ...load }
+  const elections = Number((await statusOf(first))?.raftTerm) - Number(before?.raftTerm)
   return { ...figures, elections, snapshots: ms === null ? 0 : await snapshotsReceived() }
 }
 

@@ -1,22 +1,15 @@
-// @ts-check
 /** Makes calls from a number of callers, or at a rate, and times each. */
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/**
- * @typedef {{ callers: number } | { perSecond: number }} Pace
- *   each caller waits for its response; a rate starts calls at random times, whatever is still pending
- */
+/** Each caller waits for its response; a rate starts calls at random times, whatever is still pending. */
+export type Pace = { callers: number } | { perSecond: number }
 
 /** How long the last calls may take. */
 const RESPONSE_MS = 60_000
 
-/**
- * Starts calls for `seconds`, or until it has made `count`. Returns the calls' durations in ms, sorted, and the calls a second.
- * @param {() => Promise<unknown>} call @param {Pace} pace @param {number} seconds
- */
-export async function offer(call, pace, seconds, count = Number.POSITIVE_INFINITY) {
-  /** @type {number[]} */
-  const durations = []
+/** Starts calls for `seconds`, or until it has made `count`. Returns the calls' durations in ms, sorted, and the calls a second. */
+export async function offer(call: () => Promise<unknown>, pace: Pace, seconds: number, count = Number.POSITIVE_INFINITY) {
+  const durations: number[] = []
   const startMs = performance.now()
   const endMs = startMs + 1000 * seconds
   let started = 0
@@ -29,8 +22,7 @@ export async function offer(call, pace, seconds, count = Number.POSITIVE_INFINIT
   async function caller() {
     while (performance.now() < endMs && started < count) await timed()
   }
-  /** @param {number} perSecond */
-  async function arrivals(perSecond) {
+  async function arrivals(perSecond: number) {
     const calls = []
     for (let dueMs = startMs; dueMs < endMs && started < count; dueMs -= (1000 * Math.log(1 - Math.random())) / perSecond) {
       if (dueMs > performance.now() + 0.5) await sleep(dueMs - performance.now())

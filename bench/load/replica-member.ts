@@ -1,4 +1,3 @@
-// @ts-check
 /** One `Replica` of bench/raft.ts. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'

@@ -1,20 +1,50 @@
-// @ts-check
 /** The calls of bench/single.ts, in each system's own terms. Values are text. */
+import type { DatabaseSync } from 'node:sqlite'
+import type { Store } from 'balsa'
+import type { Redis } from './client-types.ts'
 
-/** @typedef {Record<string, (...args: any[]) => any>} Calls */
+type Text = string | undefined
+type Write = (key: string, value: string) => unknown
+
+export interface Calls {
+  get: (key: string) => Text | Promise<Text>
+  getMany: (keys: string[]) => Promise<Text[]>
+  range: (keys: string[]) => Promise<Text[]>
+  getWithTtl: (key: string) => Promise<Text>
+  put: Write
+  ttl: Write
+  touch: (key: string) => unknown
+  delete: (key: string) => unknown
+  append: Write
+  increment: (key: string) => unknown
+  hit: (key: string) => unknown
+  create: Write
+  update: Write
+  transaction: (keys: string[], value: string) => unknown
+  lock: (key: string) => unknown
+  publish: (message: string) => unknown
+  subscribe: (onMessage: (message: string) => void) => Promise<unknown>
+  /** Runs SQL. Only SQLite has it. */
+  exec?: (sql: string) => void
+}
+
+/** The commands that `valkeyCalls` defines. */
+interface Scripts {
+  hit(key: string, windowMs: number): Promise<unknown>
+  release(key: string, holder: string): Promise<unknown>
+}
 
 const HOUR_MS = 3_600_000
 const LOCK_MS = 10_000
 const CHANNEL = 'messages'
 
-/** @param {any} store @returns {Calls} */
-export function balsaCalls(store) {
-  const channel = store.channel(CHANNEL)
+export function balsaCalls(store: Store): Calls {
+  const channel = store.channel<string>(CHANNEL)
   return {
-    get: async (key) => (await store.get(key)).text(),
-    getMany: async (keys) => (await store.getMany(keys)).map((/** @type {any} */ entry) => entry.text()),
-    range: async (keys) => (await store.range({ from: keys[0], to: `${keys.at(-1)}\0` })).entries.map((/** @type {any} */ e) => e.text()),
-    getWithTtl: async (key) => (await store.getWithTtl(key)).text(),
+    get: async (key) => (await store.get(key))?.text(),
+    getMany: async (keys) => (await store.getMany(keys)).map((entry) => entry?.text()),
+    range: async (keys) => (await store.range({ from: keys[0] ?? '', to: `${keys.at(-1)}\0` })).entries.map((entry) => entry.text()),
+    getWithTtl: async (key) => (await store.getWithTtl(key))?.text(),
     put: (key, value) => store.put(key, value),
     ttl: (key, value) => store.put(key, value, { ttlMs: HOUR_MS }),
     touch: (key) => store.touch(key, HOUR_MS),
@@ -24,7 +54,7 @@ export function balsaCalls(store) {
     hit: (key) => store.increment(key, 1, { windowMs: HOUR_MS }),
     create: (key, value) => store.compareAndPut(key, { modRevision: 0 }, value),
     update: (key, value) => store.update(key, () => value),
-    transaction: (keys, value) => store.transaction({ success: keys.map((/** @type {string} */ key) => ({ type: 'put', key, value })) }),
+    transaction: (keys, value) => store.transaction({ success: keys.map((key) => ({ type: 'put', key, value })) }),
     lock: async (key) => (await store.lock(key, { ttlMs: LOCK_MS })).release(),
     publish: (message) => channel.publish(message),
     async subscribe(onMessage) {
@@ -36,8 +66,7 @@ export function balsaCalls(store) {
   }
 }
 
-/** @param {any} client of ioredis @returns {Calls} */
-export function valkeyCalls(client) {
+export function valkeyCalls(client: Redis & Scripts): Calls {
   const hit = "local n=redis.call('incr',KEYS[1]) redis.call('pexpire',KEYS[1],ARGV[1],'NX') return {n,redis.call('pttl',KEYS[1])}"
   client.defineCommand('hit', { numberOfKeys: 1, lua: hit })
   client.defineCommand('release', { numberOfKeys: 1, lua: "return redis.call('get',KEYS[1])==ARGV[1] and redis.call('del',KEYS[1]) or 0" })
@@ -58,7 +87,7 @@ export function valkeyCalls(client) {
     async update(key, value) {
       while ((await client.set(key, value, 'IFEQ', await client.get(key))) === null);
     },
-    transaction: (keys, value) => client.mset(keys.flatMap((/** @type {string} */ key) => [key, value])),
+    transaction: (keys, value) => client.mset(keys.flatMap((key) => [key, value])),
     async lock(key) {
       await client.set(key, 'holder', 'PX', LOCK_MS, 'NX')
       await client.release(key, 'holder')
@@ -67,14 +96,13 @@ export function valkeyCalls(client) {
     subscribe: (onMessage) =>
       client
         .duplicate()
-        .on('message', (/** @type {string} */ _, /** @type {string} */ message) => onMessage(message))
+        .on('message', (_, message) => onMessage(message))
         .subscribe(CHANNEL),
   }
 }
 
-/** @param {any} database of node:sqlite @returns {Calls} */
-export function sqliteCalls(database) {
+export function sqliteCalls(database: DatabaseSync): Pick<Calls, 'get' | 'put' | 'exec'> {
   database.exec('pragma journal_mode = wal; pragma synchronous = full; create table t (k text primary key, v) without rowid')
   const [put, get] = [database.prepare('replace into t values (?, ?)'), database.prepare('select v from t where k = ?')]
-  return { put: (key, value) => put.run(key, value), get: (key) => get.get(key).v, exec: (sql) => database.exec(sql) }
+  return { put: (key, value) => put.run(key, value), get: (key) => get.get(key)?.['v'] as Text, exec: (sql) => database.exec(sql) }
 }

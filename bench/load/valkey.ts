@@ -1,4 +1,3 @@
-// @ts-check
 /** Valkey servers on loopback, from `valkey-server` on PATH or in VALKEY_BIN. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,17 +10,13 @@ export const VALKEY = process.env['VALKEY_BIN'] ?? 'valkey-server'
 /**
  * Waits until a connection's writes are on the disks of the primary and of a replica. A replica that reads a write together with the
  * request to confirm it responds before its fsync, and by itself reports again only once a second. So this asks again every millisecond.
- * @param {(command: [string, ...string[]]) => Promise<number[]>} send
  */
-export async function untilDurable(send) {
+export async function untilDurable(send: (command: [string, ...string[]]) => Promise<number[]>) {
   while ((await send(['WAITAOF', '1', '1', '1'])).includes(0));
 }
 
-/**
- * Starts one default server or, if `isDurable`, a primary and its replicas that fsync each write. Does not wait until they listen.
- * @param {string} directory @param {boolean} isDurable
- */
-export async function startValkey(directory, isDurable, replicas = 2) {
+/** Starts one default server or, if `isDurable`, a primary and its replicas that fsync each write. Does not wait until they listen. */
+export async function startValkey(directory: string, isDurable: boolean, replicas = 2) {
   const ports = (await freePorts(isDurable ? 1 + replicas : 1)).map(String)
   const [primary = ''] = ports
   const children = await Promise.all(

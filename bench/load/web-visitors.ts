@@ -1,10 +1,12 @@
-// @ts-check
 /** The browsers of bench/web.ts. Each request goes to a random instance, and each response is checked. */
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { WebSocket } from 'ws'
 import { HOST } from '../../tests/support/ports.mjs'
 
-/** @typedef {{ name: string, cookie: string }} User */
+interface User {
+  name: string
+  cookie: string
+}
 
 const PRODUCTS = 500
 const ROOMS = 20
@@ -13,17 +15,14 @@ const REQUESTS_OF_VISIT = 5
 const LOGINS_AT_ONCE = 50
 const TEXT = 'x'.repeat(200)
 
-/** @template Item @param {readonly Item[]} items */
-const anyOf = (items) => /** @type {Item} */ (items[Math.floor(Math.random() * items.length)])
+const anyOf = <Item>(items: readonly Item[]) => items[Math.floor(Math.random() * items.length)] as Item
 
 /**
  * Returns a function that sends a GET, and resolves to the response as text. `node:http` would take much of the CPU time that the
  * applications need.
- * @param {number} port @returns {(path: string, user: User) => Promise<string>}
  */
-function httpClient(port) {
-  /** @type {import('node:net').Socket[]} */
-  const idle = []
+function httpClient(port: number): (path: string, user: User) => Promise<string> {
+  const idle: Socket[] = []
   // An error also closes the socket, which fails its request.
   const open = () =>
     connect({ port, host: HOST, noDelay: true })
@@ -34,7 +33,7 @@ function httpClient(port) {
       const socket = idle.pop() ?? open()
       let text = ''
       const onClose = () => reject(new Error(`the connection closed before the response to ${path}`))
-      const onData = (/** @type {string} */ chunk) => {
+      const onData = (chunk: string) => {
         text += chunk
         const headersEnd = text.indexOf('\r\n\r\n')
         if (headersEnd === -1 || text.length < headersEnd + 4 + Number(/content-length: (\d+)/i.exec(text)?.[1])) return
@@ -46,21 +45,17 @@ function httpClient(port) {
     })
 }
 
-/**
- * Connects the sockets of all rooms. Returns a call that sends a message, and waits until its whole room has it.
- * @param {readonly number[]} ports
- */
-async function joinRooms(ports) {
-  /** Called for each delivery of a message. @type {Map<number, () => void>} */
-  const awaited = new Map()
+/** Connects the sockets of all rooms. Returns a call that sends a message, and waits until its whole room has it. */
+async function joinRooms(ports: readonly number[]) {
+  /** Called for each delivery of a message. */
+  const awaited = new Map<number, () => void>()
   const SAID = '42["said",{"id":'
-  /** @param {number} at @returns {Promise<WebSocket>} */
-  const join = (at) =>
+  const join = (at: number): Promise<WebSocket> =>
     new Promise((resolve, reject) => {
       const query = `EIO=4&transport=websocket&room=r${Math.floor(at / SOCKETS_IN_ROOM)}`
       const socket = new WebSocket(`ws://${HOST}:${ports[at % ports.length]}/socket.io/?${query}`)
       // In Socket.IO's protocol, 0 opens a connection, 40 joins its namespace, and 42 is an event.
-      socket.on('error', reject).on('message', (/** @type {Buffer} */ bytes) => {
+      socket.on('error', reject).on('message', (bytes: Buffer) => {
         const start = bytes.toString('latin1', 0, 32)
         if (start.startsWith(SAID)) awaited.get(Number.parseInt(start.slice(SAID.length), 10))?.()
         else if (start.startsWith('40')) resolve(socket)
@@ -80,38 +75,32 @@ async function joinRooms(ports) {
     })
 }
 
-/**
- * Logs the users in, fills the cache and the rooms, and returns one call for each kind of work.
- * @param {readonly number[]} ports @param {number} userCount @returns {Promise<Record<string, () => Promise<unknown>>>}
- */
-export async function visitorsOf(ports, userCount) {
+/** Logs the users in, fills the cache and the rooms, and returns one call for each kind of work. */
+export async function visitorsOf(ports: readonly number[], userCount: number): Promise<Record<string, () => Promise<unknown>>> {
   const clients = ports.map(httpClient)
-  /** @param {string} path @param {User} user @param {string} expected */
-  async function request(path, user, expected) {
+  async function request(path: string, user: User, expected: string) {
     const response = await anyOf(clients)(path, user)
     if (!response.includes(expected)) throw new Error(`${path} lacks ${expected}: ${response.slice(0, 600)}`)
     return response
   }
   let lastUser = 0
-  /** @returns {Promise<User>} */
-  async function logIn() {
+  async function logIn(): Promise<User> {
     const name = `u${++lastUser}`
     const response = await request('/login', { name, cookie: '' }, `{"user":"${name}"}`)
     return { name, cookie: /set-cookie: ([^;]+)/i.exec(response)?.[1] ?? '' }
   }
-  /** A tenth of the pages change the session. @param {User} user */
-  const page = (user, product = Math.floor(Math.random() * PRODUCTS)) =>
+  /** A tenth of the pages change the session. */
+  const page = (user: User, product = Math.floor(Math.random() * PRODUCTS)) =>
     request(`/product/${product}${Math.random() < 0.1 ? '?add=1' : ''}`, user, `{"user":"${user.name}","product":{`)
 
-  /** @type {User[]} */
-  const users = []
+  const users: User[] = []
   while (users.length < userCount)
     users.push(...(await Promise.all(Array.from({ length: Math.min(LOGINS_AT_ONCE, userCount - users.length) }, logIn))))
   for (let first = 0; first < PRODUCTS; first += LOGINS_AT_ONCE)
     await Promise.all(Array.from({ length: LOGINS_AT_ONCE }, (_, at) => page(anyOf(users), first + at)))
 
-  /** The visitors who are between two requests. @type {{ user: User, requests: number }[]} */
-  const visits = []
+  /** The visitors who are between two requests. */
+  const visits: { user: User; requests: number }[] = []
   async function visit() {
     const current = visits.pop()
     if (current === undefined) return void visits.push({ user: await logIn(), requests: 1 })

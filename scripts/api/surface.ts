@@ -1,4 +1,3 @@
-// @ts-check
 /** Reads the public API from the packages' sources. */
 import { join } from 'node:path'
 import ts from 'typescript'
@@ -6,12 +5,15 @@ import { entryPoints } from '../bundle.ts'
 import { manifestOf } from '../manifest.ts'
 import { root } from '../processes.mjs'
 
-/** @typedef {{ entry: string, name: string, symbol: ts.Symbol }} Export */
+interface Export {
+  entry: string
+  name: string
+  symbol: ts.Symbol
+}
 
-/** @param {string} compiled */
-const sourceOf = (compiled) => compiled.replace(/^(.*[\\/])dist([\\/].*)\.js$/, '$1src$2.ts')
+const sourceOf = (compiled: string) => compiled.replace(/^(.*[\\/])dist([\\/].*)\.js$/, '$1src$2.ts')
 
-export const isGenerated = (/** @type {string} */ file) => /[\\/]src[\\/]generated[\\/]/.test(file)
+export const isGenerated = (file: string) => /[\\/]src[\\/]generated[\\/]/.test(file)
 
 /** Returns every entry point, named as users import it. */
 export const entries = () =>
@@ -42,8 +44,7 @@ export function createProgram() {
   )
 }
 
-/** @param {ts.Program} program @returns {Export[]} */
-export function exportsOf(program) {
+export function exportsOf(program: ts.Program): Export[] {
   const checker = program.getTypeChecker()
   return entries().flatMap(({ name: entry, file }) => {
     const source = program.getSourceFile(file)
@@ -57,11 +58,8 @@ export function exportsOf(program) {
   })
 }
 
-/**
- * The properties and methods that a user sees on a class, an interface or an object type.
- * @param {ts.TypeChecker} checker @param {ts.Symbol} symbol
- */
-export function membersOf(checker, symbol) {
+/** The properties and methods that a user sees on a class, an interface or an object type. */
+export function membersOf(checker: ts.TypeChecker, symbol: ts.Symbol) {
   const types = [
     ...(symbol.flags & ts.SymbolFlags.Type ? [checker.getDeclaredTypeOfSymbol(symbol)] : []),
     ...(symbol.flags & ts.SymbolFlags.Value && symbol.flags & ts.SymbolFlags.Type ? [checker.getTypeOfSymbol(symbol)] : []),
@@ -72,8 +70,7 @@ export function membersOf(checker, symbol) {
     .filter(({ declarations }) => declarations?.some(isPublicMember))
 }
 
-/** @param {ts.Declaration} node */
-function isPublicMember(node) {
+function isPublicMember(node: ts.Declaration) {
   const name = ts.getNameOfDeclaration(node)
   const isHidden = name === undefined || ts.isPrivateIdentifier(name) || ts.isComputedPropertyName(name) || name.getText() === '__brand'
   if (ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'internal')) return false

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * Bundles all entry points together, so that each class exists once, while each entry point loads only the code that it needs.
  *
@@ -6,27 +5,26 @@
  * every module directly to the modules whose names it uses, and a second pass bundles the results.
  */
 import { posix } from 'node:path'
-import { rolldown } from 'rolldown'
+import { rolldown, type OutputChunk, type InputOptions, type Plugin } from 'rolldown'
 import { NO_MODULE_COMMENTS, OUTPUT } from '../join-modules.ts'
 import { root } from '../processes.mjs'
 
 const VIRTUAL = '/balsa/'
 const FACADE = '.facade.js'
 const TOP_PACKAGES = new Set(['node', 'replicate', 'adapters', 'cli', 'balsa'])
-const isNamespace = (/** @type {string} */ name) => name.endsWith('_exports')
+const isNamespace = (name: string) => name.endsWith('_exports')
 
-/** @typedef {Map<string, import('rolldown').OutputChunk>} Modules by virtual path */
+/** By virtual path. */
+type Modules = Map<string, OutputChunk>
 
-/** @param {import('rolldown').InputOptions} options @returns {Promise<Modules>} */
-async function link(options) {
+async function link(options: InputOptions): Promise<Modules> {
   const build = await rolldown({ ...options, cwd: root, platform: 'node', treeshake: { moduleSideEffects: false } })
   const { output } = await build.generate({ format: 'esm', preserveModules: true, preserveModulesRoot: root, comments: { jsdoc: false } })
   await build.close()
   return new Map(output.flatMap((chunk) => (chunk.type === 'chunk' ? [[VIRTUAL + chunk.fileName, chunk]] : [])))
 }
 
-/** @param {Modules} modules @param {string} file */
-function pathOf(modules, file) {
+function pathOf(modules: Modules, file: string) {
   const [path] = [...modules].find(([, chunk]) => chunk.facadeModuleId === file) ?? []
   if (path === undefined) throw new Error(`bundle: nothing imports ${file}`)
   return path
@@ -36,13 +34,10 @@ function pathOf(modules, file) {
  * Assigns modules to chunks. A tier is an entry file with its static imports, and gets one chunk per package. Imports lead only to
  * earlier tiers and lower packages, so these chunks have no cycles. The bundler places the modules of TOP_PACKAGES, except
  * those of `connect`, so that the bundle of an application that only connects can omit the server.
- * @param {Modules} modules @param {Readonly<Record<string, string>>} tiers
  */
-function assignChunks(modules, tiers) {
-  /** @type {Map<string, string | null>} */
-  const chunks = new Map()
-  /** @param {string} path @param {string} tier */
-  const visit = (path, tier) => {
+function assignChunks(modules: Modules, tiers: Readonly<Record<string, string>>) {
+  const chunks = new Map<string, string | null>()
+  const visit = (path: string, tier: string) => {
     const module = modules.get(path)
     if (module === undefined || chunks.has(path)) return
     const folder = /packages[\\/](\w+)[\\/]dist/.exec(module.facadeModuleId ?? '')?.[1] ?? 'shared'
@@ -53,17 +48,13 @@ function assignChunks(modules, tiers) {
   return chunks
 }
 
-/**
- * Returns the path of a facade that re-exports only an entry point's own names. The bundler may add exports to the module itself.
- * @param {Modules} modules @param {string} path
- */
-const publicPathOf = (modules, path) => (modules.get(path)?.exports.length ? path + FACADE : path)
+/** Returns the path of a facade that re-exports only an entry point's own names. The bundler may add exports to the module itself. */
+const publicPathOf = (modules: Modules, path: string) => (modules.get(path)?.exports.length ? path + FACADE : path)
 
-/** @param {Modules} modules @param {string} path */
-const facadeOf = (modules, path) => `export { ${modules.get(path)?.exports.filter((name) => !isNamespace(name))} } from '${path}'`
+const facadeOf = (modules: Modules, path: string) =>
+  `export { ${modules.get(path)?.exports.filter((name) => !isNamespace(name))} } from '${path}'`
 
-/** @param {Modules} modules @returns {import('rolldown').Plugin} */
-const serving = (modules) => ({
+const serving = (modules: Modules): Plugin => ({
   name: 'linked',
   resolveId(name, importer = '') {
     const path = name.startsWith('.') ? posix.join(posix.dirname(importer), name) : name
@@ -72,16 +63,14 @@ const serving = (modules) => ({
   load: (path) => modules.get(path)?.code ?? facadeOf(modules, path.slice(0, -FACADE.length)),
 })
 
-/**
- * @param {Omit<import('rolldown').InputOptions, 'input'> & { input: Record<string, string> }} options
- * @param {Readonly<Record<string, string>>} tiers the entry file of each tier, by name; a later tier may load the earlier ones
- */
-export async function linkEntries(options, tiers) {
+/** @param tiers the entry file of each tier, by name; a later tier may load the earlier ones */
+export async function linkEntries(
+  options: Omit<InputOptions, 'input'> & { input: Record<string, string> },
+  tiers: Readonly<Record<string, string>>,
+) {
   const modules = await link(options)
   const chunks = assignChunks(modules, tiers)
-  const groups = [
-    { name: (/** @type {string} */ path) => chunks.get(path) ?? null, debugName: 'tiers', includeDependenciesRecursively: false },
-  ]
+  const groups = [{ name: (path: string) => chunks.get(path) ?? null, debugName: 'tiers', includeDependenciesRecursively: false }]
   const build = await rolldown({
     cwd: '/',
     input: Object.fromEntries(Object.entries(options.input).map(([name, file]) => [name, publicPathOf(modules, pathOf(modules, file))])),

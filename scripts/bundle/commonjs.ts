@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * Writes ES chunks as CommonJS, and a thin ES module for each entry point. Every loader can load CommonJS at any time, whereas Node.js
  * cannot `require` an ES module while an `import` of it is pending.
@@ -8,11 +7,10 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, posix } from 'node:path'
+import type { OutputChunk as Chunk } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
 import { Visitor } from 'rolldown/utils'
 import { REQUIRE_NOW } from './late-calls.ts'
-
-/** @typedef {import('rolldown').OutputChunk} Chunk */
 
 /** An application's ES bundle has no `__filename`. Libraries are then resolved from the main program. */
 const IMPORT_META = `({ url: process.getBuiltinModule("node:url").pathToFileURL(
@@ -23,31 +21,27 @@ const TIMERS = ['node:timers', 'node:timers/promises']
 const TIMERS_FILE = 'timers.cjs'
 const LARGE_CHUNK_LENGTH = 20_000
 
-/** Returns the expression that loads a module. @param {string} name @param {string} importer */
-function loadInPackage(name, importer) {
+/** Returns the expression that loads a module. */
+function loadInPackage(name: string, importer: string) {
   if (TIMERS.includes(name)) return `require("./${posix.relative(posix.dirname(importer), TIMERS_FILE)}")["${name}"]`
   // An application's ES bundle cannot `require` Node's modules.
   return `${name.startsWith('node:') ? 'process.getBuiltinModule' : 'require'}("${name}")`
 }
 
-/** @param {{ name: string } | { value: string }} node */
-const nameOf = (node) => ('name' in node ? node.name : node.value)
+const nameOf = (node: { name: string } | { value: string }) => ('name' in node ? node.name : node.value)
 
-/** Escapes all other characters, because a single one makes V8 keep the whole source in two bytes per character. @param {string} code */
-export const asAscii = (code) => code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+/** Escapes all other characters, because a single one makes V8 keep the whole source in two bytes per character. */
+export const asAscii = (code: string) =>
+  code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
-/** @param {Chunk} chunk @param {typeof loadInPackage} load */
-export function toCommonJs({ code, fileName }, load) {
-  /** @type {{ start: number, end: number, text: string }[]} */
-  const edits = []
-  /** @param {{ start: number, end: number }} node @param {string} text */
-  const replace = ({ start, end }, text) => void edits.push({ start, end, text })
-  /** @param {{ start: number, end: number }} node */
-  const refuse = ({ start, end }) => {
+export function toCommonJs({ code, fileName }: Chunk, load: typeof loadInPackage) {
+  const edits: { start: number; end: number; text: string }[] = []
+  const replace = ({ start, end }: { start: number; end: number }, text: string) => void edits.push({ start, end, text })
+  const refuse = ({ start, end }: { start: number; end: number }) => {
     throw new Error(`bundle: cannot convert ${code.slice(start, end)} in ${fileName}`)
   }
-  /** The calls of REQUIRE_NOW, by the position of their `import()`. @type {Map<number, { start: number, end: number }>} */
-  const synchronous = new Map()
+  /** The calls of REQUIRE_NOW, by the position of their `import()`. */
+  const synchronous = new Map<number, { start: number; end: number }>()
   new Visitor({
     ImportDeclaration(node) {
       const module = load(node.source.value, fileName)
@@ -85,13 +79,11 @@ export function toCommonJs({ code, fileName }, load) {
   return `"use strict";\n${edits.reduceRight((rest, { start, end, text }) => rest.slice(0, start) + text + rest.slice(end), code)}`
 }
 
-/** Returns an entry point's exports by the chunk that defines them. @param {Chunk} entry */
-function exportsByChunk({ code, fileName }) {
+/** Returns an entry point's exports by the chunk that defines them. */
+function exportsByChunk({ code, fileName }: Chunk) {
   const own = `./${posix.basename(fileName)}`
-  /** @type {Map<string, [name: string, module: string]>} */
-  const imported = new Map()
-  /** @type {Map<string, { name: string, exported: string }[]>} */
-  const chunks = new Map()
+  const imported = new Map<string, [name: string, module: string]>()
+  const chunks = new Map<string, { name: string; exported: string }[]>()
   for (const node of parseAst(code).body) {
     if (node.type === 'ImportDeclaration') {
       for (const each of node.specifiers) if ('imported' in each) imported.set(each.local.name, [nameOf(each.imported), node.source.value])
@@ -108,9 +100,10 @@ function exportsByChunk({ code, fileName }) {
 /**
  * Writes an entry point's ES module. It takes each name from the chunk that defines it, so that an application's bundler can drop the
  * others. A short file stands before each large chunk, because Node.js scans the whole text of a file that an ES module imports.
- * @param {Chunk} entry @param {string} file the entry point as CommonJS @param {ReadonlyMap<string, number>} lengths of the chunks, by name
+ * @param file the entry point as CommonJS
+ * @param lengths of the chunks, by name
  */
-function writeWrapper(entry, file, lengths) {
+function writeWrapper(entry: Chunk, file: string, lengths: ReadonlyMap<string, number>) {
   const lines = [...exportsByChunk(entry)].map(([module, names], at) => {
     if ((lengths.get(posix.join(posix.dirname(entry.fileName), module)) ?? 0) < LARGE_CHUNK_LENGTH)
       return `export { ${names.map(({ name, exported }) => `${name} as ${exported}`).join(', ')} } from '${module}'\n`
@@ -122,8 +115,7 @@ function writeWrapper(entry, file, lengths) {
   writeFileSync(file.replace(/cjs$/, 'js'), lines.join('') || `import './${basename(file)}'\n`)
 }
 
-/** @param {readonly Chunk[]} chunks */
-export function requireNoCycle(chunks) {
+export function requireNoCycle(chunks: readonly Chunk[]) {
   const left = new Map(chunks.map(({ fileName, imports }) => [fileName, imports]))
   while (left.size > 0) {
     const { size } = left
@@ -132,8 +124,8 @@ export function requireNoCycle(chunks) {
   }
 }
 
-/** @param {readonly Chunk[]} chunks ES modules whose names end in `.cjs` @param {string} folder */
-export function writeCommonJs(chunks, folder) {
+/** @param chunks ES modules whose names end in `.cjs` */
+export function writeCommonJs(chunks: readonly Chunk[], folder: string) {
   requireNoCycle(chunks)
   writeFileSync(
     join(folder, TIMERS_FILE),

@@ -1,22 +1,20 @@
-// @ts-check
 /** Embeds the libraries that Balsa needs at run time as modules, because an application's bundler keeps only what is imported. */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
-import { rolldown } from 'rolldown'
+import { rolldown, type OutputOptions, type InputOptions, type Plugin } from 'rolldown'
 import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT } from '../join-modules.ts'
 import { root } from '../processes.mjs'
 
 const { resolve } = createRequire(import.meta.url)
 const INLINED = /^(?:ws|fastest-levenshtein)$/
 
-/** CommonJS output options. They avoid `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
-const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
+/** CommonJS output options. They avoid `import()`, which Jest refuses by default. */
+const COMMONJS: OutputOptions = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
 
-export const isExternal = (/** @type {string} */ name) => !INLINED.test(name) && FOREIGN.test(name)
+export const isExternal = (name: string) => !INLINED.test(name) && FOREIGN.test(name)
 
-/** @param {import('rolldown').InputOptions} options */
-async function scriptOf(options) {
+async function scriptOf(options: InputOptions) {
   const bundle = await rolldown({ cwd: root, platform: 'node', external: isExternal, experimental: NO_MODULE_COMMENTS, ...options })
   const { output } = await bundle.generate({ ...COMMONJS, codeSplitting: false })
   await bundle.close()
@@ -43,15 +41,14 @@ const cronerModule = () => `/*! croner\n${readFileSync(join(dirname(resolve('cro
     }`
 
 function levenshteinModule() {
-  const read = (/** @type {string} */ file) => readFileSync(resolve(`fastest-levenshtein/${file}`), 'utf8')
+  const read = (file: string) => readFileSync(resolve(`fastest-levenshtein/${file}`), 'utf8')
   return `/*! fastest-levenshtein\n${read('LICENSE.md')}*/\n${read('esm/mod.js')}`
 }
 
-/** @param {string} name @param {string} text */
-const textModule = (name, text) => `export const ${name} = () => ${JSON.stringify(text)}`
+const textModule = (name: string, text: string) => `export const ${name} = () => ${JSON.stringify(text)}`
 
-/** @param {ReadonlyMap<string, string>} modules by file name @returns {import('rolldown').Plugin} */
-const replacing = (modules) => ({
+/** @param modules by file name */
+const replacing = (modules: ReadonlyMap<string, string>): Plugin => ({
   name: 'inlined',
   resolveId: { filter: { id: INLINED }, handler: (name) => `\0${name}` },
   load: (id) => modules.get(basename(id)) ?? null,

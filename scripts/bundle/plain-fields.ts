@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * Turns `#private` members into plain ones. Below its last compiler, V8 reaches a private name through a call, and most code of a request
  * never gets to that compiler.
@@ -7,32 +6,39 @@
  * Errors always stay private, because they are logged. So does a class that tests `#name in object`, which has no plain equivalent.
  */
 import { sep } from 'node:path'
+import type { Plugin } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
-import { Visitor } from 'rolldown/utils'
+import { type ESTree, Visitor } from 'rolldown/utils'
 
-/** @typedef {(file: string, className: string) => boolean} ClassFilter */
-/** @typedef {{ name: string, start: number, end: number }} PrivateName */
-/** @typedef {{ declared: Set<string>, uses: PrivateName[], suffix: string, isPlain: boolean }} ClassScope */
+type ClassFilter = (file: string, className: string) => boolean
 
-/**
- * `#name` becomes `$name`, or `$name$Class` in a subclass, whose ancestors may have a `#name` of their own.
- * @param {string} code @param {(className: string) => boolean} isHidden
- */
-export function withPlainFields(code, isHidden) {
-  /** The classes around the visited node, innermost first. @type {ClassScope[]} */
-  const scopes = []
-  /** @type {(PrivateName & { suffix: string })[]} */
-  const edits = []
-  const ownerOf = (/** @type {{ name: string }} */ { name }) => scopes.find(({ declared }) => declared.has(name))
-  /** @param {any} node */
-  function enter({ id, superClass, body, start }) {
-    const keys = /** @type {any[]} */ (body.body).flatMap(({ key }) => (key?.type === 'PrivateIdentifier' ? [key.name] : []))
-    const isError = [id, superClass].some((each) => each?.name?.endsWith('Error'))
+interface PrivateName {
+  name: string
+  start: number
+  end: number
+}
+
+interface ClassScope {
+  declared: Set<string>
+  uses: PrivateName[]
+  suffix: string
+  isPlain: boolean
+}
+
+/** `#name` becomes `$name`, or `$name$Class` in a subclass, whose ancestors may have a `#name` of their own. */
+export function withPlainFields(code: string, isHidden: (className: string) => boolean) {
+  /** The classes around the visited node, innermost first. */
+  const scopes: ClassScope[] = []
+  const edits: (PrivateName & { suffix: string })[] = []
+  const ownerOf = ({ name }: { name: string }) => scopes.find(({ declared }) => declared.has(name))
+  function enter({ id, superClass, body, start }: ESTree.Class) {
+    const keys = body.body.flatMap((member) => ('key' in member && member.key.type === 'PrivateIdentifier' ? [member.key.name] : []))
+    const isError = [id, superClass].some((each) => each?.type === 'Identifier' && each.name.endsWith('Error'))
     const suffix = superClass === null ? '' : `$${id?.name ?? start}`
     scopes.unshift({ declared: new Set(keys), uses: [], suffix, isPlain: !isError && isHidden(id?.name ?? '') })
   }
   function leave() {
-    const { isPlain, uses, suffix } = /** @type {ClassScope} */ (scopes.shift())
+    const { isPlain, uses, suffix } = scopes.shift() as ClassScope
     if (isPlain) edits.push(...uses.map((use) => ({ ...use, suffix })))
   }
   new Visitor({
@@ -41,7 +47,7 @@ export function withPlainFields(code, isHidden) {
     'ClassDeclaration:exit': leave,
     'ClassExpression:exit': leave,
     PrivateIdentifier: (node) => void ownerOf(node)?.uses.push(node),
-    BinaryExpression(/** @type {any} */ { left }) {
+    BinaryExpression({ left }: ESTree.BinaryExpression | ESTree.PrivateInExpression) {
       const owner = left.type === 'PrivateIdentifier' ? ownerOf(left) : undefined
       if (owner !== undefined) owner.isPlain = false
     },
@@ -51,11 +57,8 @@ export function withPlainFields(code, isHidden) {
   return parts.join('') + code.slice(edits.at(-1)?.end ?? 0)
 }
 
-/**
- * Applies to Balsa's own modules. The default suits a bundle that has a process or thread to itself.
- * @param {ClassFilter} isHidden @returns {import('rolldown').Plugin}
- */
-export const plainFields = (isHidden = () => true) => ({
+/** Applies to Balsa's own modules. The default suits a bundle that has a process or thread to itself. */
+export const plainFields = (isHidden: ClassFilter = () => true): Plugin => ({
   name: 'plain-fields',
   transform: {
     filter: { code: /\.#\w/ },

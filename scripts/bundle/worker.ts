@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * Writes the code of a member's thread. A deploy may delete the package's files under a running member, so the thread gets all its code at
  * its start, as text. It compiles the scripts for etcd's API, the console and WebSockets only when a client port needs them.
@@ -6,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rolldown } from 'rolldown'
+import { rolldown, type Plugin, type OutputChunk } from 'rolldown'
 import { NO_MODULE_COMMENTS, OUTPUT, staticImports } from '../join-modules.ts'
 import { root } from '../processes.mjs'
 import { asAscii, requireNoCycle, toCommonJs } from './commonjs.ts'
@@ -18,11 +17,8 @@ const COMPILED_LATE = ['./client-endpoint.js', './probe-port.js', './etcd-snapsh
 /** Stands between the literals of two scripts. It cannot occur within one, where each backtick follows a backslash. */
 const SEPARATOR = '`,\n`'
 
-/**
- * Makes the bundle use the files that `writeWorker` writes.
- * @param {Awaited<ReturnType<typeof writeWorker>>} files @returns {import('rolldown').Plugin}
- */
-export const sharedWorker = (files) => ({
+/** Makes the bundle use the files that `writeWorker` writes. */
+export const sharedWorker = (files: Awaited<ReturnType<typeof writeWorker>>): Plugin => ({
   name: 'shared-worker',
   resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${files.source}`, external: 'absolute' }) },
   load: { filter: { id: /worker-files\.js$/ }, handler: () => `export const WORKER_FILES = ${JSON.stringify(files)}` },
@@ -32,9 +28,9 @@ export const sharedWorker = (files) => ({
  * The code of the worker's entry file. It is CommonJS, because Node.js reads an ES module through the thread pool, which the application
  * may have filled. It extracts the scripts from their string literals, which is much faster than letting V8 parse those.
  * Node's compile cache, if the user has turned it on, covers only code that is compiled as a module.
- * @param {string} source the name of the file with the scripts
+ * @param source the name of the file with the scripts
  */
-const entryCode = (source) => `const { readFileSync } = require('node:fs')
+const entryCode = (source: string) => `const { readFileSync } = require('node:fs')
 const { join } = require('node:path')
 const { compileFunction } = require('node:vm')
 
@@ -50,9 +46,10 @@ exports.start(scriptAt)
 /**
  * Returns the first script, which exports `start`. That runs the main chunk, and compiles each other chunk when the code requires it.
  * The parentheses around the functions make V8 compile them at once, instead of parsing them twice.
- * @param {string} main @param {readonly string[]} names of all chunks @param {readonly number[]} lineOffsets of all scripts in the file
+ * @param names of all chunks
+ * @param lineOffsets of all scripts in the file
  */
-const firstScript = (main, names, lineOffsets) => `exports.start = (function (scriptAt) {
+const firstScript = (main: string, names: readonly string[], lineOffsets: readonly number[]) => `exports.start = (function (scriptAt) {
 const names = ${JSON.stringify(names)}, lineOffsets = ${JSON.stringify(lineOffsets)}, loaded = [{}];
 const load = (name) => {
 	const index = names.indexOf(name);
@@ -68,8 +65,8 @@ const load = (name) => {
 })(loaded[0], load);
 })`
 
-/** @param {readonly import('rolldown').OutputChunk[]} chunks the main chunk first */
-function scriptsOf(chunks) {
+/** @param chunks the main chunk first */
+function scriptsOf(chunks: readonly OutputChunk[]) {
   requireNoCycle(chunks)
   const names = chunks.map(({ fileName }) => `./${fileName}`)
   const [main = '', ...others] = chunks.map((chunk) => toCommonJs(chunk, (name) => `require("${name}")`))
@@ -78,11 +75,8 @@ function scriptsOf(chunks) {
   return [firstScript(main, names, lineOffsets), ...others]
 }
 
-/**
- * @param {string} entry the compiled entry point of a member's thread
- * @param {import('rolldown').Plugin} libraries @param {string} folder
- */
-export async function writeWorker(entry, libraries, folder) {
+/** @param entry the compiled entry point of a member's thread */
+export async function writeWorker(entry: string, libraries: Plugin, folder: string) {
   const bundle = await rolldown({
     cwd: root,
     input: entry,
@@ -104,8 +98,8 @@ export async function writeWorker(entry, libraries, folder) {
   return { source, entry: writeHashed(folder, 'worker-entry', entryCode(source)) }
 }
 
-/** Returns the file's name, which no release gives to other code. @param {string} folder @param {string} stem @param {string} code */
-function writeHashed(folder, stem, code) {
+/** Returns the file's name, which no release gives to other code. */
+function writeHashed(folder: string, stem: string, code: string) {
   const name = `${stem}-${createHash('sha256').update(code).digest('hex').slice(0, 8)}.cjs`
   writeFileSync(join(folder, name), code)
   return name

@@ -1,6 +1,5 @@
-// @ts-check
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fromBinary } from '@bufbuild/protobuf'
@@ -9,19 +8,16 @@ import { tool } from '../processes.mjs'
 
 /**
  * Compiles .proto texts with buf. Imported files come before their importers. Errors name file and line.
- * @param {ReadonlyMap<string, string>} sources import path -> text
+ * @param sources import path -> text
  */
-export function compile(sources) {
-  const cwd = mkdtempSync(join(tmpdir(), 'balsa-proto-'))
-  try {
-    for (const [path, text] of sources) {
-      mkdirSync(dirname(join(cwd, path)), { recursive: true })
-      writeFileSync(join(cwd, path), text)
-    }
-    const { status, error, stdout, stderr } = spawnSync(tool('buf'), ['build', '--as-file-descriptor-set', '--output', '-'], { cwd })
-    if (status !== 0) throw error ?? new Error(String(stderr))
-    return fromBinary(FileDescriptorSetSchema, stdout).file
-  } finally {
-    rmSync(cwd, { recursive: true, force: true })
+export function compile(sources: ReadonlyMap<string, string>) {
+  using scratch = mkdtempDisposableSync(join(tmpdir(), 'balsa-proto-'))
+  const cwd = scratch.path
+  for (const [path, text] of sources) {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true })
+    writeFileSync(join(cwd, path), text)
   }
+  const { status, error, stdout, stderr } = spawnSync(tool('buf'), ['build', '--as-file-descriptor-set', '--output', '-'], { cwd })
+  if (status !== 0) throw error ?? new Error(String(stderr))
+  return fromBinary(FileDescriptorSetSchema, stdout).file
 }

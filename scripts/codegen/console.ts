@@ -1,4 +1,3 @@
-// @ts-check
 /** Compiles the web console's script and style into a module of the server, because `balsad` is one file and reads no assets. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -12,8 +11,7 @@ const packages = ['kv', 'machine', 'raft', 'util'].flatMap((name) =>
   ['/internal', ''].map((entry) => [`@balsa/${name}${entry}`, join(root, `packages/${name}/src${entry}/index.ts`)]),
 )
 
-/** @returns {Promise<string>} */
-async function consoleParts() {
+async function consoleParts(): Promise<string> {
   const bundle = await rolldown({
     input: join(root, source, 'view/app.ts'),
     platform: 'browser',

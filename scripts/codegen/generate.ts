@@ -1,23 +1,19 @@
-// @ts-check
 /** Generates TypeScript sources from .proto sources. */
 import { compile } from './compile.ts'
-import { allEnums, allMessages } from './model.ts'
+import { allEnums, allMessages, type File } from './model.ts'
 import { readDescriptors } from './read-descriptors.ts'
 import { outputPath, quote, relativeImport, typescriptOf } from './typescript.ts'
 
-/** @typedef {import('./model.ts').File} File */
-
 /**
- * @param {ReadonlyMap<string, string>} sources The text of each .proto file, by import path.
- * @param {string} folder The folder of the sources, which the generated files name in their header.
- * @returns {Map<string, string>} The text of each generated file, by path. Errors name file and line.
+ * @param sources The text of each .proto file, by import path.
+ * @param folder The folder of the sources, which the generated files name in their header.
+ * @returns The text of each generated file, by path. Errors name file and line.
  */
-export function generate(sources, folder) {
+export function generate(sources: ReadonlyMap<string, string>, folder: string): Map<string, string> {
   const files = readDescriptors(compile(sources))
   const packages = Map.groupBy(files, (file) => file.package)
   const output = new Map(files.map((file) => [outputPath(file), typescriptOf(file, `${folder}/${file.path}`)]))
-  /** @param {string} path @param {string} text */
-  const add = (path, text) => {
+  const add = (path: string, text: string) => {
     if (output.has(path)) throw new Error(`two outputs would be written to ${path}: move the .proto file into a folder`)
     output.set(path, text)
   }
@@ -26,17 +22,14 @@ export function generate(sources, folder) {
   return new Map([...output].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** @param {string} name */
-const packageFile = (name) => name.replaceAll('.', '-')
+const packageFile = (name: string) => name.replaceAll('.', '-')
 
-/** @param {string} name @param {readonly File[]} files @param {string} folder */
-function packageIndex(name, files, folder) {
+function packageIndex(name: string, files: readonly File[], folder: string) {
   const exported = files.map((file) => `export * from '${relativeImport('index.ts', outputPath(file).replace(/\.ts$/, '.js'))}'\n`)
   return `// Written by \`npm run codegen\` from ${folder}: package ${name}. Do not change it by hand.\n${exported.sort().join('')}`
 }
 
-/** @param {readonly File[]} files @param {string} folder */
-function descriptors(files, folder) {
+function descriptors(files: readonly File[], folder: string) {
   const entries = files.map((file) => {
     const symbols = [
       ...[...allMessages(file), ...allEnums(file)].map(({ fullName }) => fullName),

@@ -1,56 +1,82 @@
-// @ts-check
 /** The code generator's model of a .proto file. */
 
-/** @typedef {'int32' | 'int64' | 'uint32' | 'uint64' | 'bool' | 'string' | 'bytes'} Scalar */
-/** @typedef {'number' | 'clamp' | 'bigint'} Range How a 64-bit field becomes a JavaScript value. */
-/**
- * @typedef {object} Field
- * @property {string} name
- * @property {string} jsonName
- * @property {number} number
- * @property {'single' | 'optional' | 'repeated'} label
- * @property {Scalar | 'enum' | 'message'} kind
- * @property {Message | Enum | null} target
- * @property {string | null} oneof
- * @property {Range} range
- * @property {string[]} comment
- */
-/** @typedef {{ name: string, number: number, comment: string[] }} EnumValue */
-/**
- * @typedef {{ sort: 'enum', name: string, fullName: string, file: File, values: EnumValue[], comment: string[], identifier:
- * string }} Enum
- */
-/**
- * @typedef {object} Message
- * @property {'message'} sort
- * @property {string} name
- * @property {string} fullName
- * @property {string} identifier Its name in TypeScript.
- * @property {File} file
- * @property {Field[]} fields
- * @property {Message[]} messages
- * @property {Enum[]} enums
- * @property {string[]} comment
- */
-/**
- * @typedef {object} Method
- * @property {string} name
- * @property {{ stream: boolean, target: Message | null }} request
- * @property {{ stream: boolean, target: Message | null }} response
- * @property {string[]} http
- * @property {string[]} comment
- */
-/** @typedef {{ name: string, fullName: string, methods: Method[], comment: string[] }} Service */
-/**
- * @typedef {{ path: string, package: string, imports: string[], descriptor: Uint8Array, messages: Message[], enums: Enum[], services:
- * Service[] }} File
- */
+type Scalar = 'int32' | 'int64' | 'uint32' | 'uint64' | 'bool' | 'string' | 'bytes'
 
-/** Protobuf's JSON name: snake_case becomes camelCase. @param {string} name */
-export const jsonName = (name) => name.replace(/_+(.?)/g, (_, letter) => String(letter).toUpperCase())
+/** How a 64-bit field becomes a JavaScript value. */
+type Range = 'number' | 'clamp' | 'bigint'
 
-/** Every message of the file, outer ones first. @param {{ messages: Message[] }} scope @returns {Message[]} */
-export const allMessages = (scope) => scope.messages.flatMap((message) => [message, ...allMessages(message)])
+export interface Field {
+  name: string
+  jsonName: string
+  number: number
+  label: 'single' | 'optional' | 'repeated'
+  kind: Scalar | 'enum' | 'message'
+  target: Message | Enum | null
+  oneof: string | null
+  range: Range
+  comment: string[]
+}
 
-/** Every enum of the file. @param {File} file @returns {Enum[]} */
-export const allEnums = (file) => [...file.enums, ...allMessages(file).flatMap((message) => message.enums)]
+interface EnumValue {
+  name: string
+  number: number
+  comment: string[]
+}
+
+export interface Enum {
+  sort: 'enum'
+  name: string
+  fullName: string
+  file: File
+  values: EnumValue[]
+  comment: string[]
+  identifier: string
+}
+
+export interface Message {
+  sort: 'message'
+  name: string
+  fullName: string
+  /** Its name in TypeScript. */
+  identifier: string
+  file: File
+  fields: Field[]
+  messages: Message[]
+  enums: Enum[]
+  comment: string[]
+}
+
+export interface Method {
+  name: string
+  request: { stream: boolean; target: Message | null }
+  response: { stream: boolean; target: Message | null }
+  http: string[]
+  comment: string[]
+}
+
+export interface Service {
+  name: string
+  fullName: string
+  methods: Method[]
+  comment: string[]
+}
+
+export interface File {
+  path: string
+  package: string
+  imports: string[]
+  descriptor: Uint8Array
+  messages: Message[]
+  enums: Enum[]
+  services: Service[]
+}
+
+/** Protobuf's JSON name: snake_case becomes camelCase. */
+export const jsonName = (name: string) => name.replace(/_+(.?)/g, (_, letter) => String(letter).toUpperCase())
+
+/** Every message of the file, outer ones first. */
+export const allMessages = (scope: { messages: Message[] }): Message[] =>
+  scope.messages.flatMap((message) => [message, ...allMessages(message)])
+
+/** Every enum of the file. */
+export const allEnums = (file: File): Enum[] => [...file.enums, ...allMessages(file).flatMap((message) => message.enums)]

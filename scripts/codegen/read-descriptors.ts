@@ -1,28 +1,33 @@
-// @ts-check
 /** Turns protobuf descriptors into the model of model.ts. It reads the directives in comments, and rejects unsupported features. */
 import { isFieldSet, toBinary } from '@bufbuild/protobuf'
 import * as wkt from '@bufbuild/protobuf/wkt'
-import { jsonName } from './model.ts'
+import { jsonName, type Enum, type Field, type File, type Message, type Method } from './model.ts'
 
-/** @import { Enum, Field, File, Message, Method } from './model.ts' */
-/**
- * A declaration being read. `path` locates it in the descriptor's source information; `types` holds all declared types by full name.
- * @typedef {{ proto: wkt.FileDescriptorProto, file: File, path: number[], types: Map<string, Message | Enum> }} Place
- */
+/** A declaration being read. `path` locates it in the descriptor's source information; `types` holds all declared types by full name. */
+interface Place {
+  proto: wkt.FileDescriptorProto
+  file: File
+  path: number[]
+  types: Map<string, Message | Enum>
+}
 
-/** @type {readonly Field['kind'][]} */
-const KINDS = ['int32', 'int64', 'uint32', 'uint64', 'bool', 'string', 'bytes', 'enum', 'message']
+const KINDS: readonly Field['kind'][] = ['int32', 'int64', 'uint32', 'uint64', 'bool', 'string', 'bytes', 'enum', 'message']
 const OF_FILE = wkt.FileDescriptorProtoSchema.field
 const OF_MESSAGE = wkt.DescriptorProtoSchema.field
 
-/** @param {readonly wkt.FileDescriptorProto[]} protos @returns {File[]} */
-export function readDescriptors(protos) {
-  /** @type {Place['types']} */
-  const types = new Map()
+export function readDescriptors(protos: readonly wkt.FileDescriptorProto[]): File[] {
+  const types: Place['types'] = new Map()
   return protos.map((proto) => {
     const descriptor = toBinary(wkt.FileDescriptorProtoSchema, { ...proto, sourceCodeInfo: undefined })
-    /** @type {File} */
-    const file = { path: proto.name, package: proto.package, imports: proto.dependency, descriptor, messages: [], enums: [], services: [] }
+    const file: File = {
+      path: proto.name,
+      package: proto.package,
+      imports: proto.dependency,
+      descriptor,
+      messages: [],
+      enums: [],
+      services: [],
+    }
     const place = { proto, file, path: [], types }
     if (proto.syntax !== 'proto3') fail(place, 'only proto3 is supported')
     if (proto.package === '') fail(place, 'the file needs a package')
@@ -38,14 +43,10 @@ export function readDescriptors(protos) {
   })
 }
 
-/**
- * @template Item, Result
- * @param {Place} place @param {{ number: number }} list @param {readonly Item[]} items @param {(place: Place, item: Item) => Result} read
- */
-const each = (place, list, items, read) => items.map((item, index) => read({ ...place, path: [...place.path, list.number, index] }, item))
+const each = <Item, Result>(place: Place, list: { number: number }, items: readonly Item[], read: (place: Place, item: Item) => Result) =>
+  items.map((item, index) => read({ ...place, path: [...place.path, list.number, index] }, item))
 
-/** @param {Place} place */
-const locate = ({ proto, path }) => proto.sourceCodeInfo?.location.find((location) => String(location.path) === String(path))
+const locate = ({ proto, path }: Place) => proto.sourceCodeInfo?.location.find((location) => String(location.path) === String(path))
 
 const lines = (comment = '') =>
   comment === ''
@@ -55,13 +56,11 @@ const lines = (comment = '') =>
         .split('\n')
         .map((line) => line.trim())
 
-/** @param {Place} place @param {string} message @returns {never} */
-function fail(place, message) {
+function fail(place: Place, message: string): never {
   throw new Error(`${place.file.path}:${(locate(place)?.span[0] ?? 0) + 1}: ${message}`)
 }
 
-/** @param {Place} place @param {string} name @param {Message | null} parent */
-function declaration(place, name, parent) {
+function declaration(place: Place, name: string, parent: Message | null) {
   const { file, types } = place
   const identifier = parent === null ? name : `${parent.identifier}_${name}`
   const taken = [...types.values()].some((type) => type.file.package === file.package && type.identifier === identifier)
@@ -69,22 +68,19 @@ function declaration(place, name, parent) {
   return { name, fullName: `${parent?.fullName ?? file.package}.${name}`, identifier, file, comment: lines(locate(place)?.leadingComments) }
 }
 
-/** @param {Place} place @param {wkt.DescriptorProto} proto @param {Message | null} parent @returns {Message} */
-function readMessage(place, proto, parent) {
+function readMessage(place: Place, proto: wkt.DescriptorProto, parent: Message | null): Message {
   if ([proto, ...proto.nestedType].some(({ options }) => options !== undefined)) fail(place, 'maps and message options are not supported')
   const fields = each(place, OF_MESSAGE.field, proto.field, (at, field) => readField(at, field, proto))
   const clash = fields.find((field) => fields.some(({ oneof }) => oneof !== null && jsonName(oneof) === field.jsonName))
   if (clash !== undefined) fail(place, `two members are named ${clash.jsonName}`)
-  /** @type {Message} */
-  const message = { sort: 'message', ...declaration(place, proto.name, parent), fields, messages: [], enums: [] }
+  const message: Message = { sort: 'message', ...declaration(place, proto.name, parent), fields, messages: [], enums: [] }
   place.types.set(`.${message.fullName}`, message)
   message.messages = each(place, OF_MESSAGE.nestedType, proto.nestedType, (at, inner) => readMessage(at, inner, message))
   message.enums = each(place, OF_MESSAGE.enumType, proto.enumType, (at, inner) => readEnum(at, inner, message))
   return message
 }
 
-/** @param {Place} place @param {wkt.FieldDescriptorProto} proto @param {wkt.DescriptorProto} message @returns {Field} */
-function readField(place, proto, message) {
+function readField(place: Place, proto: wkt.FieldDescriptorProto, message: wkt.DescriptorProto): Field {
   const type = wkt.FieldDescriptorProto_Type[proto.type].toLowerCase()
   const kind = KINDS.find((known) => known === type) ?? fail(place, `the type ${type} is not supported`)
   if (proto.options !== undefined) fail(place, 'field options are not supported: see the directives in README.md')
@@ -109,36 +105,31 @@ function readField(place, proto, message) {
   }
 }
 
-/** @param {Place} place @param {wkt.EnumDescriptorProto} proto @param {Message | null} parent @returns {Enum} */
-function readEnum(place, proto, parent) {
+function readEnum(place: Place, proto: wkt.EnumDescriptorProto, parent: Message | null): Enum {
   const values = each(place, wkt.EnumDescriptorProtoSchema.field.value, proto.value, (at, { name, number }) => ({
     name,
     number,
     comment: readComment(at, []).comment,
   }))
-  /** @type {Enum} */
-  const type = { sort: 'enum', ...declaration(place, proto.name, parent), values }
+  const type: Enum = { sort: 'enum', ...declaration(place, proto.name, parent), values }
   place.types.set(`.${type.fullName}`, type)
   return type
 }
 
-/** @param {Place} place @param {wkt.MethodDescriptorProto} proto @returns {Method} */
-function readMethod(place, proto) {
+function readMethod(place: Place, proto: wkt.MethodDescriptorProto): Method {
   const { comment, directives } = readComment(place, ['http'])
   const http = (directives.get('http') ?? '').split(/\s+/).filter((path) => path !== '')
   const wrong = http.find((path) => !/^(\/[\w-]+)+$/.test(path))
   if (wrong !== undefined) fail(place, `@http: ${wrong} is not a path`)
-  /** @param {string} name @param {boolean} stream */
-  const side = (name, stream) => ({ stream, target: /** @type {Message} */ (place.types.get(name)) })
+  const side = (name: string, stream: boolean) => ({ stream, target: place.types.get(name) as Message })
   const request = side(proto.inputType, proto.clientStreaming)
   return { name: proto.name, request, response: side(proto.outputType, proto.serverStreaming), http, comment }
 }
 
-/** Splits a declaration's leading and trailing comments into text and directives. @param {Place} place @param {readonly string[]} known */
-function readComment(place, known) {
+/** Splits a declaration's leading and trailing comments into text and directives. */
+function readComment(place: Place, known: readonly string[]) {
   const location = locate(place)
-  /** @type {Map<string, string>} */
-  const directives = new Map()
+  const directives = new Map<string, string>()
   const comment = []
   for (const line of [...lines(location?.leadingComments), ...lines(location?.trailingComments)]) {
     const [, name, rest = ''] = /^@(\w+)(?:\s+(.*))?$/.exec(line) ?? []

@@ -1,14 +1,8 @@
-// @ts-check
 /** Generates the function that decodes a message. It has one case for each tag that a field can have, and skips unknown fields. */
-import { jsonName } from './model.ts'
-import { codecOf, quote, tagOf } from './typescript.ts'
+import { jsonName, type Message, type Field } from './model.ts'
+import { codecOf, quote, tagOf, type Reference } from './typescript.ts'
 
-/** @typedef {import('./model.ts').Message} Message */
-/** @typedef {import('./model.ts').Field} Field */
-/** @typedef {import('./typescript.ts').Reference} Reference */
-
-/** @param {Message} message @param {Reference} reference */
-export function readFunction(message, reference) {
+export function readFunction(message: Message, reference: Reference) {
   const { identifier: name, fields } = message
   const known = `${name}Fields`
   const cases = fields.map((field) => `${readField(field, reference)}`)
@@ -28,11 +22,9 @@ export function readFunction(message, reference) {
   ].join('\n')
 }
 
-/** @param {Field} field */
-const scalar = (field) => `reader.${codecOf(field)}${field.range === 'clamp' ? 'Clamped' : ''}()`
+const scalar = (field: Field) => `reader.${codecOf(field)}${field.range === 'clamp' ? 'Clamped' : ''}()`
 
-/** @param {Field} field @param {Reference} reference */
-function readField(field, reference) {
+function readField(field: Field, reference: Reference) {
   const tag = tagOf(field)
   if (field.kind === 'message') return readMessageField(field, reference, tag)
   const property = `m.${field.jsonName}`
@@ -51,11 +43,9 @@ function readField(field, reference) {
   ].join('\n')
 }
 
-/** @param {number} tag @param {string} statement */
-const simple = (tag, statement) => [`      case ${tag}:`, `        ${statement}`, '        break'].join('\n')
+const simple = (tag: number, statement: string) => [`      case ${tag}:`, `        ${statement}`, '        break'].join('\n')
 
-/** @param {Field} field @param {Reference} reference @param {number} tag */
-function readMessageField(field, reference, tag) {
+function readMessageField(field: Field, reference: Reference, tag: number) {
   const { target } = field
   if (target === null) throw new Error(`${field.name} is not linked`)
   const read = reference(target, `read${target.identifier}`)

@@ -1,46 +1,36 @@
-// @ts-check
 /** Generates the TypeScript for one .proto file: interfaces, readers, writers, and tables for JSON mapping and call dispatch. */
-import { allEnums, allMessages, jsonName } from './model.ts'
+import { allEnums, allMessages, jsonName, type File, type Message, type Field, type Enum, type Service } from './model.ts'
 import { readFunction } from './read-function.ts'
 import { writeFunction } from './write-function.ts'
 
-/** @typedef {import('./model.ts').File} File */
-/** @typedef {import('./model.ts').Message} Message */
-/** @typedef {import('./model.ts').Field} Field */
-/** @typedef {import('./model.ts').Enum} Enum */
-/** @typedef {import('./model.ts').Service} Service */
-/** @typedef {(target: Message | Enum, name: string) => string} Reference Qualifies `name` if `target` is in another file. */
+/** Qualifies `name` if `target` is in another file. */
+export type Reference = (target: Message | Enum, name: string) => string
 
 const WIRE_TYPES = { int32: 0, int64: 0, uint32: 0, uint64: 0, bool: 0, enum: 0, string: 2, bytes: 2, message: 2 }
 
-/** @param {Field} field */
-export const tagOf = (field) => field.number * 8 + WIRE_TYPES[field.kind]
+export const tagOf = (field: Field) => field.number * 8 + WIRE_TYPES[field.kind]
 
-/** Returns the name of the Reader and Writer method for this field's type. @param {Field} field */
-export function codecOf({ kind, range }) {
+/** Returns the name of the Reader and Writer method for this field's type. */
+export function codecOf({ kind, range }: Field) {
   if (kind === 'enum') return 'int32'
   if (range === 'bigint') return `${kind}Big`
   return kind
 }
 
-/** Returns a single-quoted string literal. @param {string} text */
-export const quote = (text) => `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`
+/** Returns a single-quoted string literal. */
+export const quote = (text: string) => `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`
 
-/** @param {File} file */
-export const outputPath = (file) => file.path.replace(/\.proto$/, '.ts')
+export const outputPath = (file: File) => file.path.replace(/\.proto$/, '.ts')
 
-/** @param {string} from @param {string} to Both relative to the folder of generated files. */
-export function relativeImport(from, to) {
+/** @param to Both relative to the folder of generated files. */
+export function relativeImport(from: string, to: string) {
   const up = '../'.repeat(from.split('/').length - 1)
   return `${up === '' ? './' : up}${to}`
 }
 
-/** @param {File} file @param {string} sourcePath */
-export function typescriptOf(file, sourcePath) {
-  /** @type {Map<string, string>} */
-  const imports = new Map()
-  /** @type {Reference} */
-  const reference = (target, name) => {
+export function typescriptOf(file: File, sourcePath: string) {
+  const imports = new Map<string, string>()
+  const reference: Reference = (target, name) => {
     if (target.file === file) return name
     const alias = target.file.path.replace(/\.proto$/, '').replace(/\W+(\w)/g, (_, letter) => letter.toUpperCase())
     imports.set(relativeImport(file.path, outputPath(target.file).replace(/\.ts$/, '.js')), alias)
@@ -52,8 +42,7 @@ export function typescriptOf(file, sourcePath) {
     ...file.services.map((service) => serviceText(service, reference)),
   ].join('\n')
   const runtime = relativeImport(file.path, '../runtime/')
-  /** @param {readonly string[]} names */
-  const used = (names) => names.filter((name) => new RegExp(`\\b${name}\\b`).test(body)).join(', ')
+  const used = (names: readonly string[]) => names.filter((name) => new RegExp(`\\b${name}\\b`).test(body)).join(', ')
   const types = used(['MessageType', 'Mutable', 'OpenEnum', 'ServiceType'])
   return [
     `// Written by \`npm run codegen\` from ${sourcePath}. Do not change it by hand.`,
@@ -66,14 +55,12 @@ export function typescriptOf(file, sourcePath) {
   ].join('\n')
 }
 
-/** @param {readonly string[]} lines @param {string} indent @param {readonly string[]} [more] */
-export function docComment(lines, indent, more = []) {
+export function docComment(lines: readonly string[], indent: string, more: readonly string[] = []) {
   const text = [lines.join(' '), ...more].filter((part) => part !== '').join(' ')
   return text === '' ? '' : `${indent}/** ${text.replaceAll('*/', '* /')} */\n`
 }
 
-/** @param {Enum} type */
-function enumText(type) {
+function enumText(type: Enum) {
   const values = type.values.map((value) => `${docComment(value.comment, '  ')}  ${value.name}: ${value.number},\n`).join('')
   return [
     `${docComment(type.comment, '')}export const ${type.identifier} = {\n${values}} as const`,
@@ -81,8 +68,7 @@ function enumText(type) {
   ].join('\n')
 }
 
-/** @param {Message} message @param {Reference} reference */
-function messageText(message, reference) {
+function messageText(message: Message, reference: Reference) {
   const { identifier: name } = message
   return [
     `${docComment(message.comment, '')}export interface ${name} {\n${properties(message, reference, '')}}\n`,
@@ -95,8 +81,7 @@ function messageText(message, reference) {
   ].join('\n')
 }
 
-/** @param {Message} message */
-function codecs({ identifier: name, fullName }) {
+function codecs({ identifier: name, fullName }: Message) {
   return [
     `/** INVALID (refused) when a number does not fit its type. */`,
     `export function encode${name}(message: ${name}Init): Uint8Array {`,
@@ -109,8 +94,7 @@ function codecs({ identifier: name, fullName }) {
   ].join('\n')
 }
 
-/** @param {Field} field @param {Reference} reference @param {string} suffix */
-function fieldType(field, reference, suffix) {
+function fieldType(field: Field, reference: Reference, suffix: string) {
   if (field.kind === 'message' && field.target !== null) return reference(field.target, `${field.target.identifier}${suffix}`)
   if (field.kind === 'enum' && field.target !== null) return reference(field.target, field.target.identifier)
   if (field.kind === 'bool') return 'boolean'
@@ -119,11 +103,9 @@ function fieldType(field, reference, suffix) {
   return field.range === 'bigint' ? 'bigint' : 'number'
 }
 
-/** @param {Message} message @param {Reference} reference @param {'' | 'Init'} suffix */
-function properties(message, reference, suffix) {
+function properties(message: Message, reference: Reference, suffix: '' | 'Init') {
   let text = ''
-  /** @param {string} name @param {string} type @param {boolean} nullable @param {readonly string[]} comment */
-  const add = (name, type, nullable, comment) => {
+  const add = (name: string, type: string, nullable: boolean, comment: readonly string[]) => {
     const missing = `${nullable ? ' | null' : ''}${suffix === 'Init' ? ' | undefined' : ''}`
     text += `${suffix === '' ? docComment(comment, '  ') : ''}  readonly ${name}${suffix === 'Init' ? '?' : ''}: ${type}${missing}\n`
   }
@@ -144,15 +126,13 @@ function properties(message, reference, suffix) {
   return text
 }
 
-/** @param {Message} message */
-function defaults(message) {
+function defaults(message: Message) {
   const names = new Map()
   for (const field of message.fields) names.set(field.oneof === null ? field.jsonName : jsonName(field.oneof), defaultOf(field))
   return names.size === 0 ? '{}' : `{ ${[...names].map(([name, value]) => `${name}: ${value}`).join(', ')} }`
 }
 
-/** @param {Field} field */
-function defaultOf(field) {
+function defaultOf(field: Field) {
   if (field.label === 'repeated') return '[]'
   if (field.oneof !== null || field.label === 'optional' || field.kind === 'message') return 'null'
   if (field.kind === 'bool') return 'false'
@@ -161,8 +141,7 @@ function defaultOf(field) {
   return field.range === 'bigint' ? '0n' : '0'
 }
 
-/** @param {Message} message @param {Reference} reference */
-function typeTable(message, reference) {
+function typeTable(message: Message, reference: Reference) {
   const { identifier: name } = message
   const fields = message.fields.map((field) => {
     const parts = [
@@ -188,8 +167,7 @@ function typeTable(message, reference) {
   ].join('\n')
 }
 
-/** @param {Service} service @param {Reference} reference */
-function serviceText(service, reference) {
+function serviceText(service: Service, reference: Reference) {
   const methods = service.methods.map(({ name, request, response, http, comment }) => {
     const [from, to] = [request, response].map(({ target }) => (target === null ? '' : reference(target, `${target.identifier}Type`)))
     return [

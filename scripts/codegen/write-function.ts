@@ -1,18 +1,11 @@
-// @ts-check
 /** Generates the function that encodes a message. Fields go in reverse order, because the writer fills its buffer backwards. */
-import { jsonName } from './model.ts'
-import { codecOf, quote, tagOf } from './typescript.ts'
+import { jsonName, type Message, type Field } from './model.ts'
+import { codecOf, quote, tagOf, type Reference } from './typescript.ts'
 
-/** @typedef {import('./model.ts').Message} Message */
-/** @typedef {import('./model.ts').Field} Field */
-/** @typedef {import('./typescript.ts').Reference} Reference */
-
-/** @param {Message} message @param {Reference} reference */
-export function writeFunction(message, reference) {
+export function writeFunction(message: Message, reference: Reference) {
   const { identifier: name } = message
   const fields = [...message.fields].sort((a, b) => b.number - a.number)
-  /** @type {Set<string>} */
-  const done = new Set()
+  const done = new Set<string>()
   const lines = fields.flatMap((field) => {
     if (field.oneof === null) return writeField(field, reference)
     if (done.has(field.oneof)) return []
@@ -28,11 +21,10 @@ export function writeFunction(message, reference) {
   ].join('\n')
 }
 
-/** Names a field's variable after its number, because its name could collide with `message` or `writer`. @param {Field} field */
-const variableOf = ({ number }) => `v${number}`
+/** Names a field's variable after its number, because its name could collide with `message` or `writer`. */
+const variableOf = ({ number }: Field) => `v${number}`
 
-/** @param {string} oneof @param {readonly Field[]} fields @param {Reference} reference */
-function writeOneof(oneof, fields, reference) {
+function writeOneof(oneof: string, fields: readonly Field[], reference: Reference) {
   const variable = `v${Math.min(...fields.filter((field) => field.oneof === oneof).map(({ number }) => number))}`
   const cases = fields
     .filter((field) => field.oneof === oneof)
@@ -45,8 +37,7 @@ function writeOneof(oneof, fields, reference) {
   return [`const ${variable} = message.${jsonName(oneof)}`, `switch (${variable}?.case) {`, ...cases, '  case undefined:', '}']
 }
 
-/** @param {Field} field @param {string} value @param {Reference} reference */
-function writeValue(field, value, reference) {
+function writeValue(field: Field, value: string, reference: Reference) {
   if (field.kind !== 'message') return [`writer.${codecOf(field)}(${tagOf(field)}, ${value})`]
   const { target } = field
   if (target === null) throw new Error(`${field.name} is not linked`)
@@ -57,8 +48,7 @@ function writeValue(field, value, reference) {
   ]
 }
 
-/** @param {Field} field @param {Reference} reference */
-function writeField(field, reference) {
+function writeField(field: Field, reference: Reference) {
   const name = variableOf(field)
   const head = `const ${name} = message.${field.jsonName}`
   if (field.label === 'repeated') return [head, ...writeRepeated(field, reference)]
@@ -69,8 +59,7 @@ function writeField(field, reference) {
   return [head, `if (${condition}) {`, ...body.map((line) => `  ${line}`), '}']
 }
 
-/** @param {Field} field */
-function notDefault(field) {
+function notDefault(field: Field) {
   const { kind, range } = field
   const name = variableOf(field)
   if (kind === 'bool') return `${name} === true`
@@ -79,8 +68,8 @@ function notDefault(field) {
   return `${name} !== undefined && ${name} !== ${range === 'bigint' ? '0n' : '0'}`
 }
 
-/** Generates the code that writes a repeated field. Numeric fields are packed. @param {Field} field @param {Reference} reference */
-function writeRepeated(field, reference) {
+/** Generates the code that writes a repeated field. Numeric fields are packed. */
+function writeRepeated(field: Field, reference: Reference) {
   const name = variableOf(field)
   const loop = `for (let at = ${name}.length - 1; at >= 0; at--)`
   const item = `${name}[at]`

@@ -1,25 +1,28 @@
-// @ts-check
 /**
  * The membership demo. Under writes, one member grows to three and then five, the leader loses its disk and is replaced, and two members
  * are removed, including the leader. Every change uses the balsactl command that an operator would type.
  */
 import { Journal } from '../../tests/support/journal.mjs'
-import { sleep, until } from '../../tests/support/local-cluster.mjs'
+import { sleep, until, type LocalCluster, type LocalMember } from '../../tests/support/local-cluster.mjs'
+import type { Demo } from './play.ts'
 import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage.ts'
 
-/** @typedef {import('../../tests/support/local-cluster.mjs').LocalCluster} LocalCluster */
-/** @typedef {import('../../tests/support/local-cluster.mjs').LocalMember} LocalMember */
-/** @typedef {{ what: string, gapMs: number }} Step */
-/** @typedef {{ cluster: LocalCluster, journal: Journal, say: (text: string) => void, calmMs: number }} Stage */
+interface Step {
+  what: string
+  gapMs: number
+}
+
+interface Stage {
+  cluster: LocalCluster
+  journal: Journal
+  say: (text: string) => void
+  calmMs: number
+}
 
 const LARGEST = 5
 
-/**
- * @param {{ cluster: LocalCluster, view: import('./view.ts').DemoView, writers: number, directory: string }} options
- *   `cluster` has one member
- * @returns {Promise<boolean>} whether the proof holds
- */
-export async function playGrow({ cluster, view, writers, directory }) {
+/** Starts from a cluster of one member. Returns whether the proof holds. */
+export async function playGrow({ cluster, view, writers, directory }: Demo): Promise<boolean> {
   view.introduce(cluster, directory, writers)
   // Reserve the future members' addresses, so that clients know them from the start.
   const all = [...cluster.members]
@@ -36,19 +39,16 @@ export async function playGrow({ cluster, view, writers, directory }) {
 
 /**
  * Runs all steps. Afterwards the journal has stopped, and three members have applied the same log.
- * @param {Stage} stage
- * @param {readonly LocalMember[]} all the running member and four that will join; the cluster lists only those that have joined
+ * @param all the running member and four that will join; the cluster lists only those that have joined
  */
-export async function growAndShrink(stage, all) {
+export async function growAndShrink(stage: Stage, all: readonly LocalMember[]) {
   const { cluster, journal } = stage
-  /** @type {Step[]} */
-  const steps = []
-  /** @param {string} what @param {() => Promise<void>} happen */
-  const step = async (what, happen) => void steps.push(await measured(stage, what, happen))
+  const steps: Step[] = []
+  const step = async (what: string, happen: () => Promise<void>) => void steps.push(await measured(stage, what, happen))
   journal.start()
   await until(() => journal.acknowledged > 0, { what: 'the first acknowledged write' })
   await sleep(stage.calmMs)
-  const joins = (/** @type {number} */ from, /** @type {number} */ to) => async () => {
+  const joins = (from: number, to: number) => async () => {
     for (const member of all.slice(from, to)) await joined(stage, member)
   }
   await step('one member became three', joins(1, 3))
@@ -70,13 +70,7 @@ export async function growAndShrink(stage, all) {
   return steps
 }
 
-/**
- * @param {Stage} stage
- * @param {string} what
- * @param {() => Promise<void>} happen
- * @returns {Promise<Step>}
- */
-async function measured({ journal, say, calmMs }, what, happen) {
+async function measured({ journal, say, calmMs }: Stage, what: string, happen: () => Promise<void>): Promise<Step> {
   const from = performance.now()
   await happen()
   const acknowledged = journal.acknowledged
@@ -87,22 +81,20 @@ async function measured({ journal, say, calmMs }, what, happen) {
   return { what, gapMs }
 }
 
-/** @param {Stage} stage @param {LocalMember} member */
-async function joined(stage, member) {
+async function joined(stage: Stage, member: LocalMember) {
   const { cluster } = stage
   cluster.admit(member)
   await change(stage, ['member', 'add', member.name, `127.0.0.1:${member.peerPort}`, '--client', member.endpoint], member)
   await caughtUp(cluster, member)
 }
 
-/** @param {Stage} stage @param {LocalMember} member dead, without its data */
-async function replaced(stage, member) {
+/** @param member dead, without its data */
+async function replaced(stage: Stage, member: LocalMember) {
   await change(stage, ['member', 'replace', member.name, '--client', member.endpoint], member)
   await caughtUp(stage.cluster, member)
 }
 
-/** @param {Stage} stage @param {LocalMember} member */
-async function removed(stage, member) {
+async function removed(stage: Stage, member: LocalMember) {
   const { exited } = member
   await change(stage, ['member', 'remove', member.name], null)
   // A member exits by itself when it learns that it was removed.
@@ -110,13 +102,8 @@ async function removed(stage, member) {
   stage.cluster.forget(member)
 }
 
-/**
- * Runs a membership command to completion. Starts the new member `starts` as soon as the cluster lists it.
- * @param {Stage} stage
- * @param {readonly string[]} command
- * @param {LocalMember | null} starts
- */
-async function change({ cluster, say }, command, starts) {
+/** Runs a membership command to completion. Starts the new member `starts` as soon as the cluster lists it. */
+async function change({ cluster, say }: Stage, command: readonly string[], starts: LocalMember | null) {
   say(`$ balsactl ${command.join(' ')}`)
   const done = cluster.balsactl([...command, '--timeout', '40s', '--wait', '120s'])
   if (starts !== null) {
@@ -130,14 +117,11 @@ async function change({ cluster, say }, command, starts) {
   say(`  ${last}`)
 }
 
-/**
- * Whether every running member lists a learner with this name.
- * @param {LocalCluster} cluster @param {LocalMember} member
- */
-async function awaited(cluster, member) {
+/** Whether every running member lists a learner with this name. */
+async function awaited(cluster: LocalCluster, member: LocalMember) {
   const up = cluster.members.filter(({ child }) => child !== null)
   const views = await Promise.all(up.map((other) => cluster.status(other)))
   return views.every((view) =>
-    view?.members.some((/** @type {{ name: string, role: string }} */ { name, role }) => name === member.name && role === 'learner'),
+    view?.members.some(({ name, role }: { name: string; role: string }) => name === member.name && role === 'learner'),
   )
 }

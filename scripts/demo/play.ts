@@ -1,24 +1,28 @@
-// @ts-check
 /** The fault demo: its steps and the final verification. */
 import { Journal } from '../../tests/support/journal.mjs'
-import { sleep, until } from '../../tests/support/local-cluster.mjs'
+import { sleep, until, type LocalCluster, type LocalMember } from '../../tests/support/local-cluster.mjs'
 import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage.ts'
+import type { DemoView } from './view.ts'
 
-/** @typedef {import('../../tests/support/local-cluster.mjs').LocalCluster} LocalCluster */
-/** @typedef {import('../../tests/support/local-cluster.mjs').LocalMember} LocalMember */
-/** @typedef {import('./view.ts').DemoView} DemoView */
-/** @typedef {{ what: string, gapMs: number }} Fault */
+interface Fault {
+  what: string
+  gapMs: number
+}
 
 /** How long the writers run undisturbed between two faults. */
 const QUIET_MS = 2_500
 const PAUSE_MS = 3_000
 const CAN_PAUSE = process.platform !== 'win32'
 
-/**
- * @param {{ cluster: LocalCluster, view: DemoView, writers: number, directory: string }} options
- * @returns {Promise<boolean>} whether the proof holds
- */
-export async function playDemo({ cluster, view, writers, directory }) {
+export interface Demo {
+  cluster: LocalCluster
+  view: DemoView
+  writers: number
+  directory: string
+}
+
+/** @returns whether the proof holds */
+export async function playDemo({ cluster, view, writers, directory }: Demo): Promise<boolean> {
   view.introduce(cluster, directory, writers)
   const journal = new Journal({ endpoints: cluster.endpoints, writers })
   view.watch(cluster, journal)
@@ -26,8 +30,7 @@ export async function playDemo({ cluster, view, writers, directory }) {
   await until(() => journal.acknowledged > 0, { what: 'the first acknowledged write' })
   await sleep(QUIET_MS)
 
-  /** @type {Fault[]} */
-  const faults = []
+  const faults: Fault[] = []
   const leader = await currentLeader(cluster)
   faults.push(
     await fault({ cluster, view, journal }, `kill -9 of the leader ${leader.name} (pid ${leader.child?.pid})`, () => cluster.kill(leader)),
@@ -55,14 +58,12 @@ export async function playDemo({ cluster, view, writers, directory }) {
   return holds
 }
 
-/**
- * Injects one fault under load, and measures the longest gap between acknowledgements.
- * @param {{ cluster: LocalCluster, view: DemoView, journal: Journal }} stage
- * @param {string} what
- * @param {() => Promise<void>} happen
- * @returns {Promise<Fault>}
- */
-async function fault({ view, journal }, what, happen) {
+/** Injects one fault under load, and measures the longest gap between acknowledgements. */
+async function fault(
+  { view, journal }: { cluster: LocalCluster; view: DemoView; journal: Journal },
+  what: string,
+  happen: () => Promise<void>,
+): Promise<Fault> {
   view.say(`! ${what}`)
   const from = performance.now()
   await happen()
@@ -74,8 +75,7 @@ async function fault({ view, journal }, what, happen) {
   return { what, gapMs }
 }
 
-/** @param {Parameters<typeof fault>[0]} stage */
-async function pauseLeader(stage) {
+async function pauseLeader(stage: Parameters<typeof fault>[0]) {
   const { cluster } = stage
   const leader = await currentLeader(cluster)
   const result = await fault(stage, `pause (SIGSTOP) of the leader ${leader.name} for ${PAUSE_MS / 1000} s`, async () => {
@@ -87,16 +87,14 @@ async function pauseLeader(stage) {
   return result
 }
 
-/** @param {LocalCluster} cluster */
-async function someFollower(cluster) {
+async function someFollower(cluster: LocalCluster) {
   const leader = await currentLeader(cluster)
   const follower = cluster.members.find((member) => member !== leader && member.child !== null)
   if (follower === undefined) throw new Error('there is no follower')
   return follower
 }
 
-/** @param {LocalCluster} cluster @param {DemoView} view @param {LocalMember} member */
-async function restart(cluster, view, member) {
+async function restart(cluster: LocalCluster, view: DemoView, member: LocalMember) {
   view.say(`+ restart of ${member.name} on its own data`)
   const from = performance.now()
   await cluster.start(member)

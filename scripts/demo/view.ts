@@ -1,15 +1,12 @@
-// @ts-check
 /** The demo's output: a live table on a terminal, and plain lines otherwise. */
-
-/** @typedef {import('../../tests/support/local-cluster.mjs').LocalCluster} LocalCluster */
-/** @typedef {import('../../tests/support/journal.mjs').Journal} Journal */
+import type { LocalCluster } from '../../tests/support/local-cluster.mjs'
+import type { Journal } from '../../tests/support/journal.mjs'
 
 const TABLE_EVERY_MS = 250
 const LINE_EVERY_MS = 2_000
 const TITLES = ['member', 'role', 'term', 'commit', 'applied', 'pid']
 
-/** @param {readonly (readonly string[])[]} rows @returns {string[]} */
-function align(rows) {
+function align(rows: readonly (readonly string[])[]): string[] {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => (row[column] ?? '').length)))
   return rows.map((row) =>
     row
@@ -24,12 +21,10 @@ export class DemoView {
   #live
   /** The number of table lines on screen, which the next draw erases. */
   #drawn = 0
-  /** @type {NodeJS.Timeout | undefined} */
-  #timer
+  #timer: NodeJS.Timeout | undefined
   #startedAt = performance.now()
 
-  /** @param {NodeJS.WriteStream} out */
-  constructor(out) {
+  constructor(out: NodeJS.WriteStream) {
     this.#out = out
     this.#live = out.isTTY === true && process.env.CI === undefined
   }
@@ -39,15 +34,13 @@ export class DemoView {
     this.#drawn = 0
   }
 
-  /** @param {string} text */
-  say(text) {
+  say(text: string) {
     this.#erase()
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5)
     this.#out.write(`${seconds} s  ${text}\n`)
   }
 
-  /** @param {LocalCluster} cluster @param {string} directory @param {number} writers */
-  introduce(cluster, directory, writers) {
+  introduce(cluster: LocalCluster, directory: string, writers: number) {
     const rows = cluster.members.map((member) => [
       member.name,
       `pid ${member.child?.pid}`,
@@ -61,8 +54,7 @@ export class DemoView {
     this.say(`${writers} writers append numbered tokens continuously, each through a session (exactly once).`)
   }
 
-  /** @param {LocalCluster} cluster @param {Journal} journal */
-  watch(cluster, journal) {
+  watch(cluster: LocalCluster, journal: Journal) {
     // Plain lines have no column headers, so name the columns once.
     if (!this.#live) this.say(`Then, for each member: ${TITLES.slice(0, 5).join(', ')}.`)
     let busy = false
@@ -84,8 +76,7 @@ export class DemoView {
     this.#timer = setInterval(() => void show(), this.#live ? TABLE_EVERY_MS : LINE_EVERY_MS)
   }
 
-  /** @param {LocalCluster} cluster */
-  async #rows(cluster) {
+  async #rows(cluster: LocalCluster) {
     const rows = [[...TITLES]]
     for (const member of cluster.members) {
       const status = await cluster.status(member)
@@ -97,8 +88,7 @@ export class DemoView {
     return rows
   }
 
-  /** @param {readonly (readonly string[])[]} rows @param {Journal} journal */
-  #draw(rows, journal) {
+  #draw(rows: readonly (readonly string[])[], journal: Journal) {
     this.#erase()
     const lines = ['', ...align(rows).map((line) => `    ${line}`), `    acknowledged writes: ${journal.acknowledged}`]
     this.#out.write(`${lines.join('\n')}\n`)
@@ -112,12 +102,18 @@ export class DemoView {
     this.#erase()
   }
 
-  /**
-   * @param {{ proof: Awaited<ReturnType<Journal['verify']>>, faults: readonly { what: string, gapMs: number }[], holds: boolean, members:
-   * readonly any[] }} result
-   */
-  prove({ proof, faults, holds, members }) {
-    const write = (/** @type {string} */ text) => this.#out.write(`${text}\n`)
+  prove({
+    proof,
+    faults,
+    holds,
+    members,
+  }: {
+    proof: Awaited<ReturnType<Journal['verify']>>
+    faults: readonly { what: string; gapMs: number }[]
+    holds: boolean
+    members: readonly ({ stateHash: string; appliedIndex: number } | null)[]
+  }) {
+    const write = (text: string) => this.#out.write(`${text}\n`)
     write('')
     write('Proof, from a linearizable read of everything that was written:')
     const rows = [
@@ -140,8 +136,7 @@ export class DemoView {
     write(holds ? 'The proof holds: nothing acknowledged was lost, nothing was done twice.' : 'THE PROOF DOES NOT HOLD.')
   }
 
-  /** @param {LocalCluster} cluster @param {string} directory */
-  keepRunning(cluster, directory) {
+  keepRunning(cluster: LocalCluster, directory: string) {
     const endpoints = cluster.endpoints.join(',')
     const [first] = cluster.members
     const pids = cluster.members.map((member) => member.child?.pid).join(' ')

@@ -1,8 +1,7 @@
-// @ts-check
 /** Drives the playground in the Chromium on PATH, for its test and its picture. */
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { chromium } from 'playwright-core'
+import { chromium, type Page } from 'playwright-core'
 
 export const chromiumPath = (process.env['PATH'] ?? '')
   .split(delimiter)
@@ -23,11 +22,10 @@ export function launch() {
   return chromium.launch({ executablePath: chromiumPath, args: FLAGS })
 }
 
-/** Waits until the page is paused and shows the result of every command. @param {import('playwright-core').Page} page */
-export const idle = (page) => page.locator('main[aria-busy=false]').waitFor()
+/** Waits until the page is paused and shows the result of every command. */
+export const idle = (page: Page) => page.locator('main[aria-busy=false]').waitFor()
 
-/** @param {import('playwright-core').Page} page @param {readonly string[]} keys */
-export async function press(page, ...keys) {
+export async function press(page: Page, ...keys: readonly string[]) {
   for (const key of keys) {
     await page.keyboard.press(key)
     await idle(page)

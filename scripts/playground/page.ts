@@ -1,11 +1,13 @@
-// @ts-check
 /** Builds the playground as one HTML file, from its sources and the compiled packages. */
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { rolldown } from 'rolldown'
+import { rolldown, type Plugin, type OutputOptions } from 'rolldown'
 import { minifySync } from 'rolldown/utils'
+import type * as Scenarios from '../../packages/playground/src/lessons/scenarios.js'
+import type * as Rules from '../../packages/playground/src/lessons/rules.js'
+import type { PageData } from '../../packages/playground/src/protocol.js'
 import { mutantOf, patchedFiles } from '../../tests/mutants/catalogue.mjs'
 import { root } from '../processes.mjs'
 import { rangeOf } from './references.ts'
@@ -14,9 +16,9 @@ export const PAGE = join(root, 'packages/balsa/dist/bundle/playground.html')
 const SOURCE = 'packages/playground/src'
 const CACHE = join(root, 'packages/playground/dist')
 /** The worker's output options. They keep names, so that a mutant's build differs only where it is patched. */
-const WORKER = /** @type {const} */ ({ format: 'iife', minify: { compress: true, mangle: false } })
-/** Shortens local names one module at a time, so that a mutant renames nothing outside its module. @type {import('rolldown').Plugin} */
-const SHORT_LOCAL_NAMES = {
+const WORKER = { format: 'iife', minify: { compress: true, mangle: false } } as const
+/** Shortens local names one module at a time, so that a mutant renames nothing outside its module. */
+const SHORT_LOCAL_NAMES: Plugin = {
   name: 'short-local-names',
   transform: {
     filter: { id: /\.js$/ },
@@ -24,13 +26,12 @@ const SHORT_LOCAL_NAMES = {
   },
 }
 
-/** Reads a file with LF line ends, because browsers normalize an inline element before its CSP hash check. @param {string} path */
-const read = (path) => readFileSync(join(root, path), 'utf8').replaceAll('\r\n', '\n')
-/** @param {string} text */
-const hashOf = (text) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
+/** Reads a file with LF line ends, because browsers normalize an inline element before its CSP hash check. */
+const read = (path: string) => readFileSync(join(root, path), 'utf8').replaceAll('\r\n', '\n')
+const hashOf = (text: string) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
 
-/** @param {string} entry @param {import('rolldown').OutputOptions} options @param {Map<string, string>} [patched] by file URL */
-async function bundle(entry, options, patched = new Map()) {
+/** @param patched by file URL */
+async function bundle(entry: string, options: OutputOptions, patched: Map<string, string> = new Map()) {
   const names = [...patched.keys()].map((url) => new RegExp(`${basename(url)}$`))
   const build = await rolldown({
     input: join(root, SOURCE, entry),
@@ -47,11 +48,11 @@ async function bundle(entry, options, patched = new Map()) {
   return output[0].code
 }
 
-/** Imports a TypeScript module of the playground. @param {string} entry */
-const load = async (entry) => import(`data:text/javascript,${encodeURIComponent(await bundle(entry, { format: 'esm' }))}`)
+/** Imports a TypeScript module of the playground. */
+const load = async (entry: string) => import(`data:text/javascript,${encodeURIComponent(await bundle(entry, { format: 'esm' }))}`)
 
-/** Builds the worker with a mutant, and keeps only the part that differs. @param {string} worker @param {string} key */
-async function buildVariant(worker, key) {
+/** Builds the worker with a mutant, and keeps only the part that differs. */
+async function buildVariant(worker: string, key: string) {
   const mutant = mutantOf(key)
   const variant = await bundle('view/worker.ts', WORKER, patchedFiles(mutant))
   if (variant === worker) throw new Error(`playground: mutant ${key} does not change the worker`)
@@ -61,8 +62,8 @@ async function buildVariant(worker, key) {
   return { start, end: worker.length - suffix, text: variant.slice(start, variant.length - suffix), patches: mutant.patches }
 }
 
-/** Caches `buildVariant`, which takes most of the build time, until its inputs change. @param {string} worker @param {string} key */
-async function variantOf(worker, key) {
+/** Caches `buildVariant`, which takes most of the build time, until its inputs change. */
+async function variantOf(worker: string, key: string) {
   const file = join(CACHE, `${key}.txt`)
   const inputs = hashOf([worker, ...patchedFiles(mutantOf(key)).values(), read('scripts/playground/page.ts')].join('\n'))
   // The file holds the variant, then the hash of its inputs. A partly written file lacks the hash, so it is never used.
@@ -74,12 +75,9 @@ async function variantOf(worker, key) {
   return variant
 }
 
-/** @returns {Promise<import('../../packages/playground/src/protocol.js').PageData>} */
-async function pageData() {
-  /** @type {typeof import('../../packages/playground/src/lessons/scenarios.js')} */
-  const { SCENARIOS } = await load('lessons/scenarios.ts')
-  /** @type {typeof import('../../packages/playground/src/lessons/rules.js')} */
-  const { RULES } = await load('lessons/rules.ts')
+async function pageData(): Promise<PageData> {
+  const { SCENARIOS }: typeof Scenarios = await load('lessons/scenarios.ts')
+  const { RULES }: typeof Rules = await load('lessons/rules.ts')
   const references = Object.values(SCENARIOS).flatMap((scenario) => scenario.references)
   const worker = await bundle('view/worker.ts', WORKER)
   const variants = await Promise.all(Object.values(RULES).map(async ({ mutant }) => [mutant, await variantOf(worker, mutant)]))

@@ -1,12 +1,8 @@
-// @ts-check
 /** Finds the source lines that a scenario links to. It relies on the formatter's indentation, because a parser would slow every build. */
+import type { Reference } from '../../packages/playground/src/lessons/script.js'
 
-/**
- * Returns the first and last line (1-based) of a declaration or a test, including its comment.
- * @param {import('../../packages/playground/src/lessons/script.js').Reference} reference @param {string} text
- * @returns {[number, number]}
- */
-export function rangeOf({ kind, file, name }, text) {
+/** Returns the first and last line (1-based) of a declaration or a test, including its comment. */
+export function rangeOf({ kind, file, name }: Reference, text: string): [number, number] {
   const lines = text.split('\n')
   const opening = kind === 'test' ? /^\s*(it|describe)\b/ : new RegExp(`^(export (async )?(function|class) |  )${name}\\b.*[{(]$`)
   const found = lines.flatMap((line, at) => (opening.test(line) && line.includes(name) ? [at] : []))

@@ -1,4 +1,3 @@
-// @ts-check
 /** Derives simulator seeds from a commit, so that every commit tries new seeds and a repeated run tries the same ones. */
 import { spawnSync } from 'node:child_process'
 import { root } from '../processes.mjs'
@@ -10,5 +9,5 @@ export function headCommit() {
   return stdout.trim()
 }
 
-/** Skips the first million seeds, which are the ones that people try by hand. @param {string} hash */
-export const seedOfCommit = (hash) => 1_000_000 + (Number.parseInt(hash.slice(0, 8), 16) % 999_000_000)
+/** Skips the first million seeds, which are the ones that people try by hand. */
+export const seedOfCommit = (hash: string) => 1_000_000 + (Number.parseInt(hash.slice(0, 8), 16) % 999_000_000)

@@ -1,4 +1,3 @@
-// @ts-check
 /**
  * npm run sim -- --measure transfer | failover | idle: measures the write outage of a leader change, and counts unnecessary elections. It
  * uses production defaults in virtual time; see packages/sim/src/measure.
@@ -6,18 +5,16 @@
 import { DEFAULT_HEARTBEAT_INTERVAL_MS } from '@balsa/raft/internal'
 import { measureGap, measureIdle } from '../../packages/sim/dist/tools.js'
 import { exactSettle } from '../../packages/sim/dist/world/exact-settle.js'
+import type { LeadershipEnd } from '../../packages/sim/src/tools.js'
 
 const settle = exactSettle(globalThis)
 
-/** @param {readonly number[]} sorted @param {number} share */
-const at = (sorted, share) => sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN
-/** @param {number} ms */
-const text = (ms) => `${ms.toFixed(1)} ms`
+const at = (sorted: readonly number[], share: number) =>
+  sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN
+const text = (ms: number) => `${ms.toFixed(1)} ms`
 
-/** @param {import('../../packages/sim/src/tools.js').LeadershipEnd} how @param {string} title @param {number} seeds @param {number} from */
-async function printGap(how, title, seeds, from) {
-  /** @type {number[]} */
-  const gaps = []
+async function printGap(how: LeadershipEnd, title: string, seeds: number, from: number) {
+  const gaps: number[] = []
   let stayed = 0
   for (let seed = from; seed < from + seeds; seed++) {
     const { gapMs, moved } = await measureGap(seed, how, { settle })
@@ -32,8 +29,8 @@ async function printGap(how, title, seeds, from) {
   return median
 }
 
-/** @param {number} seeds @param {number} from @returns {Promise<boolean>} whether the goal was met */
-export async function printTransfer(seeds, from) {
+/** @returns whether the goal was met */
+export async function printTransfer(seeds: number, from: number): Promise<boolean> {
   const limit = 2 * DEFAULT_HEARTBEAT_INTERVAL_MS
   const medians = [
     await printGap('transfer', 'transfer by command', seeds, from),
@@ -43,13 +40,12 @@ export async function printTransfer(seeds, from) {
   return medians.every((median) => median <= limit)
 }
 
-/** @param {number} seeds @param {number} from @returns {Promise<boolean>} */
-export async function printFailover(seeds, from) {
+export async function printFailover(seeds: number, from: number): Promise<boolean> {
   return (await printGap('kill', 'death of the leader', seeds, from)) <= 400
 }
 
-/** @param {number} seeds @param {number} from @returns {Promise<boolean>} whether no election occurred */
-export async function printIdle(seeds, from) {
+/** @returns whether no election occurred */
+export async function printIdle(seeds: number, from: number): Promise<boolean> {
   let elections = 0
   let preVotes = 0
   for (let seed = from; seed < from + seeds; seed++) {

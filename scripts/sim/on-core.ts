@@ -1,4 +1,3 @@
-// @ts-check
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
@@ -18,9 +17,8 @@ const CORES = cores()
 /**
  * Returns the command that starts Node.js with `flags`, pinned to the `number`th core if the system supports it. Migrating between cores
  * costs a CPU-bound process about a tenth of its speed.
- * @param {number} number @param {readonly string[]} flags
  */
-export function onCore(number, flags) {
+export function onCore(number: number, flags: readonly string[]) {
   const core = CORES[number % CORES.length]
   if (core === undefined) return { execPath: process.execPath, execArgv: [...flags] }
   return { execPath: 'taskset', execArgv: ['--cpu-list', String(core), process.execPath, ...flags] }

@@ -1,22 +1,19 @@
-// @ts-check
 /** Chooses what a seed runs: a profile of @balsa/sim, or `deploy`, which is in the `balsa` package because it needs `replicate`. */
+import type * as Simulator from '../../packages/sim/src/tools.js'
 
 export const DEPLOY = 'deploy'
 
-/** @typedef {typeof import('../../packages/sim/src/tools.js').runSeed} RunSeed */
-/** @typedef {Omit<import('../../packages/sim/src/tools.js').SeedReport, 'profile'> & { readonly profile: string }} Report */
+type RunSeed = typeof Simulator.runSeed
 
-/** Whether a seed runs `deploy`. In the default profile, one seed in twenty does. @param {number} seed @param {string} profile */
-const isDeploy = (seed, profile) => profile === DEPLOY || (profile === 'swarm' && seed % 20 === 8)
+export type Report = Omit<Simulator.SeedReport, 'profile'> & { readonly profile: string }
 
-/**
- * @param {RunSeed} runSeed @param {number} seed @param {string} profile @param {(line: string) => void} [onTrace]
- * @returns {Promise<Report>}
- */
-export async function runProfile(runSeed, seed, profile, onTrace) {
+/** Whether a seed runs `deploy`. In the default profile, one seed in twenty does. */
+const isDeploy = (seed: number, profile: string) => profile === DEPLOY || (profile === 'swarm' && seed % 20 === 8)
+
+export async function runProfile(runSeed: RunSeed, seed: number, profile: string, onTrace?: (line: string) => void): Promise<Report> {
   if (!isDeploy(seed, profile))
     return runSeed(seed, {
-      profile: /** @type {import('../../packages/sim/src/tools.js').Profile} */ (profile),
+      profile: profile as Simulator.Profile,
       globals: globalThis,
       ...(onTrace && { onTrace }),
     })

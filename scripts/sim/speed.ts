@@ -1,27 +1,24 @@
-// @ts-check
 /**
  * npm run sim -- --measure speed: measures how much faster than real time a five-member cluster runs on one core, under several loads. It
  * uses production defaults without faults, and checks all invariants and client histories; see steady-load.ts. Each load runs for the given
  * CPU time, after a warm-up of the same length.
  */
+import type * as Simulator from '../../packages/sim/src/tools.js'
 import { bundleSimulator } from './bundle.ts'
 
-/** @type {typeof import('../../packages/sim/src/tools.js')} */
-const { runSeed, steadyLoad, USUAL_LOAD } = await import(await bundleSimulator())
+const { runSeed, steadyLoad, USUAL_LOAD }: typeof Simulator = await import(await bundleSimulator())
 
 /** The loads to measure, in client calls per virtual second. Each gets its own process, because V8 optimizes differently for each. */
 export const LOADS = [0.1, 10, 50, 200]
 /** Virtual seconds in one run. */
 const SECONDS = 60
 
-/** @param {number} callsPerSecond @param {number} realSeconds */
-async function measure(callsPerSecond, realSeconds) {
+async function measure(callsPerSecond: number, realSeconds: number) {
   await runFor(callsPerSecond, realSeconds)
   return runFor(callsPerSecond, realSeconds)
 }
 
-/** @param {number} callsPerSecond @param {number} realSeconds */
-async function runFor(callsPerSecond, realSeconds) {
+async function runFor(callsPerSecond: number, realSeconds: number) {
   // Skip stack traces, as the workers of `npm run sim` do.
   Error.stackTraceLimit = 0
   const totals = { virtualMs: 0, events: 0, calls: 0, cpuSeconds: 0 }
@@ -47,8 +44,8 @@ export function printHead() {
   console.log('calls per virtual second   times real time   events/s   events per virtual second   us per event')
 }
 
-/** @param {number} load of {@link LOADS} @param {number} realSeconds */
-export async function printSpeed(load, realSeconds) {
+/** @param load of {@link LOADS} */
+export async function printSpeed(load: number, realSeconds: number) {
   const { virtualMs, events, calls, cpuSeconds } = await measure(load, realSeconds)
   const virtualSeconds = virtualMs / 1000
   console.log(

@@ -1,14 +1,12 @@
-// @ts-check
 /** A worker of `npm run sim`. It loads the simulator from the URL in its argument, and runs the seeds that it is sent. */
+import type * as Simulator from '../../packages/sim/src/tools.js'
 import { runProfile } from './profiles.ts'
 
-/** @type {typeof import('../../packages/sim/src/tools.js')} */
-const { runSeed } = await import(process.argv[2] ?? '')
+const { runSeed }: typeof Simulator = await import(process.argv[2] ?? '')
 
 const usualFrames = Error.stackTraceLimit
 
-/** @param {number} seed @param {string} profile */
-async function run(seed, profile) {
+async function run(seed: number, profile: string) {
   // Skip stack traces, because clients under faults create thousands of errors.
   Error.stackTraceLimit = 0
   const report = await runProfile(runSeed, seed, profile)
@@ -20,7 +18,7 @@ async function run(seed, profile) {
   return replayed.violation === null ? report : replayed
 }
 
-process.on('message', (/** @type {{ seed: number, profile: string }} */ { seed, profile }) => {
+process.on('message', ({ seed, profile }: { seed: number; profile: string }) => {
   run(seed, profile).then(
     (report) => process.send?.(report),
     (error) => {

@@ -5,7 +5,6 @@
  */
 import { fileURLToPath } from 'node:url'
 import { mergeConfig } from 'vitest/config'
-// @ts-expect-error Vitest loads it, whatever its ending.
 import base from '../../vitest.config.ts'
 import { mutantOf, patchedFiles } from './catalogue.mjs'
 
