@@ -77,18 +77,18 @@ it.each([false, true])('accepts a write on a non-voting member (witness: %s)', a
   expect(await cluster.run(service.storeFor(null).execute(INCREMENT, cluster.deadline))).toMatchObject({ value: 1 })
 })
 
-it('stays at version 7 while an old member remains, whichever member leads, and raises the version after its removal', async () => {
-  const cluster = await ServiceCluster.start([7, 8, 8])
+it('stays at version 8 while an old member remains, whichever member leads, and raises the version after its removal', async () => {
+  const cluster = await ServiceCluster.start([8, 9, 9])
   for (const leader of cluster.members) {
     await cluster.lead(leader)
     for (const { service, machine } of cluster.members) {
       expect(await cluster.run(service.store.execute(PUT, cluster.deadline))).toMatchObject({ type: 'written' })
-      expect(machine.clusterVersion).toBe(7)
+      expect(machine.clusterVersion).toBe(8)
     }
   }
   const { service, machine } = cluster.withRole('leader')
   await cluster.run(service.admin({ type: 'change', changes: [{ type: 'remove', id: memberOf(1).id }], force: false }, cluster.deadline))
-  await cluster.clock.until(() => machine.clusterVersion === 8)
+  await cluster.clock.until(() => machine.clusterVersion === 9)
   expect(await cluster.run(service.store.execute(INCREMENT, cluster.deadline))).toMatchObject({ value: 1 })
 })
 

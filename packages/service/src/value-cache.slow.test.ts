@@ -8,7 +8,7 @@ const KEYS = Array.from({ length: 32 }, (_, at) => `key/${at}`)
 
 /** A caching store on a follower, and another store on the leader. */
 async function start({ cacheBytes, ...options }: Partial<SessionStoreOptions> & { cacheBytes?: number } = {}) {
-  const cluster = await ServiceCluster.start([7, 7, 7], [0, 0, 0])
+  const cluster = await ServiceCluster.start([], [0, 0, 0])
   const follower = cluster.withRole('follower')
   const store = cluster.cachingStoreOn(follower, options, cacheBytes)
   const query = vi.spyOn(follower.machine, 'query')

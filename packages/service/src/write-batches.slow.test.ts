@@ -42,7 +42,7 @@ async function setUp(kind: 'client' | 'member' = 'client', version = MAX_CLUSTER
 describe.each(['client', 'member'] as const)('the messages of a %s', (kind) => {
   it.each([
     { version: 8, entries: 6 },
-    { version: 7, entries: 11 },
+    { version: 9, entries: 6 },
   ])('share log entries at cluster version $version, whatever their channels', async ({ version, entries }) => {
     const { written, entriesOf, publish } = await setUp(kind, version)
     expect(await entriesOf(() => Promise.all(upTo(321).map((at) => publish(at))))).toBe(entries)
@@ -74,7 +74,7 @@ describe.each(['client', 'member'] as const)('the writes of a %s', (kind) => {
 
   it.each([
     { version: 8, entries: 2 },
-    { version: 7, entries: 8 },
+    { version: 9, entries: 2 },
   ])('have their own results, and take $entries log entries at cluster version $version', async ({ version, entries }) => {
     const { store, entriesOf } = await setUp(kind, version)
     let results: unknown[] = []

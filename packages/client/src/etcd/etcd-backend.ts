@@ -24,7 +24,7 @@ const MAX_ATTEMPTS = 3
 
 /** The backend for a cluster that serves the etcd API. */
 export class EtcdBackend implements StoreBackend {
-  readonly hasAdjustableLimits = true
+  readonly isEtcd = true
   /** Always 1, because the etcd API has no equivalent of the commands added in later cluster versions. */
   readonly clusterVersion = 1
   readonly #client: EtcdClient

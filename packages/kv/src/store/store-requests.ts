@@ -106,7 +106,7 @@ export class StoreRequests {
 
   /** Throws if the state machine would refuse this command regardless of its state. */
   requireAllowed(command: Draft): void {
-    const refusal = refusalOf(command, this.#environment.backend.hasAdjustableLimits === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
+    const refusal = refusalOf(command, this.#environment.backend.isEtcd === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
     if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
   }
 }

@@ -5,7 +5,7 @@ import { ServiceCluster } from '../service-cluster.test-support.js'
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 86_400_000
 
-async function start(version = 8) {
+async function start(version = 9) {
   const cluster = await ServiceCluster.start([version, version, version], [0, 0, 0])
   const client = cluster.clientOf(cluster.withRole('leader'))
   const remainingMs = async (key: string) => {
@@ -20,7 +20,7 @@ async function start(version = 8) {
   return { cluster, client, remainingMs, outage }
 }
 
-describe.each([7, 8])('the wall time at cluster version %i', (version) => {
+describe.each([8, 9])('the wall time at cluster version %i', (version) => {
   it("counts downtime against a key's TTL before serving any request, but not against a lease", async () => {
     const { cluster, client, remainingMs, outage } = await start(version)
     await cluster.run(client.put('code', '1', { ttlMs: 10_000 }))

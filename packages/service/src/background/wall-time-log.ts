@@ -4,7 +4,7 @@
  */
 import { encodeCommand } from '@balsa/machine/internal'
 import { BalsaError, type Timer } from '@balsa/raft'
-import { hasRule, TIME_OFFSET } from '@balsa/raft/internal'
+import { TIME_OFFSET } from '@balsa/raft/internal'
 import type { ServiceSettings } from '../service-options.js'
 import { MajorityClock, type OffsetBounds, ownOffsetMs } from './majority-clock.js'
 
@@ -74,7 +74,7 @@ export class WallTimeLog {
   }
 
   async #check(toleranceMs: number): Promise<boolean> {
-    const { replica, machine, clock } = this.#settings
+    const { replica, machine } = this.#settings
     const { term, [TIME_OFFSET]: timeOffsetMs } = replica
     if (this.#isStopped || timeOffsetMs === null || machine.epoch?.term !== term) return false
     const bounds = await this.#majority.read()
@@ -85,9 +85,7 @@ export class WallTimeLog {
     const offsetMs = Math.round(Math.min(bounds.maxMs - timeOffsetMs, Math.max(bounds.minMs - timeOffsetMs, loggedMs ?? Infinity)))
     const jumpMs = offsetMs - (loggedMs ?? offsetMs)
     if (!machine.hasCountedDowntime(term) || Math.abs(jumpMs) > toleranceMs) {
-      const command = hasRule(machine.clusterVersion, 'wallDeadlines')
-        ? encodeCommand({ type: 'wallClock', term, offsetMs })
-        : encodeCommand({ type: 'clock', term, wallMs: Math.max(0, Math.round(clock.now() + timeOffsetMs + offsetMs)) })
+      const command = encodeCommand({ type: 'wallClock', term, offsetMs })
       await replica.propose(command, { forward: false, timeoutMs: WRITE_TIMEOUT_MS }).catch((error: unknown) => {
         if (error instanceof BalsaError && error.code === 'NO_SPACE') this.#unloggedMs = Math.max(0, jumpMs)
         throw error

@@ -20,8 +20,8 @@ class Scene {
     this.cluster = cluster
   }
 
-  static async start(versions = [8, 8, 8]): Promise<Scene> {
-    const scene = new Scene(await ServiceCluster.start(versions))
+  static async start(): Promise<Scene> {
+    const scene = new Scene(await ServiceCluster.start())
     await scene.cluster.clock.advanceAsync(1000)
     await scene.execute({ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: TTL_MS })
     return scene
@@ -106,13 +106,6 @@ describe('renewals', () => {
     expect(results).toMatchObject(results.map((_, at) => ({ lease: BigInt(10 + at), ttlMs: at < 600 ? 9010 + at : 0 })))
     expect(scene.entries - before).toBe(3)
     expect(scene.leader.machine[OPEN_LEASES].loggedSince(0)).toEqual([])
-  })
-
-  it('have an entry each beside a member of the previous release', async () => {
-    const scene = await Scene.start([8, 8, 7])
-    const before = scene.entries
-    await scene.hold(scene.follower, 4)
-    expect(scene.entries - before).toBe(4)
   })
 
   it('show in the remaining time on every member', async () => {
@@ -277,13 +270,13 @@ describe('an open lease', () => {
     await scene.hold()
     const others = cluster.members.filter((member) => member !== leader)
     await cluster.stop(leader)
-    await cluster.open(leader.replica.id, [1, 2, 3], 8, leader.fileSystem)
+    await cluster.open(leader.replica.id, [1, 2, 3], undefined, leader.fileSystem)
     await scene.expectEndWithin(ELECTION_MS, others)
   })
 
   it('survives the crash of a single node', async () => {
     const before = new Scene(new ServiceCluster())
-    const member = await before.cluster.open(1, [1], 8)
+    const member = await before.cluster.open(1, [1])
     await before.cluster.clock.advanceAsync(2000)
     await before.execute({ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 60_000 })
     for (let second = 0; second < 70; second++) {
@@ -294,7 +287,7 @@ describe('an open lease', () => {
     after.toldUntilMs = after.cluster.clock.now() + 60_000
     const disk = member.fileSystem.fork()
     disk.crash()
-    const { service } = await after.cluster.open(1, [1], 8, disk)
+    const { service } = await after.cluster.open(1, [1], undefined, disk)
     await after.cluster.run(service.whenReady())
     await after.cluster.clock.advanceAsync(59_000)
     await after.expectEndWithin(ELECTION_MS)
@@ -323,7 +316,7 @@ describe('an open lease', () => {
   it('is not revived by a leader that was frozen for longer than the TTL', async () => {
     const scene = new Scene(new ServiceCluster())
     const { clock } = scene.cluster
-    await scene.cluster.open(1, [1], 8)
+    await scene.cluster.open(1, [1])
     await clock.advanceAsync(2000)
     await scene.execute({ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: TTL_MS })
     await scene.hold()

@@ -1,7 +1,6 @@
 /**
  * Routes the lease renewals that this member receives. Those of open leases go to the leader, which needs no log entry for them
- * (lease-keeper.ts). The others share one, as do any that the leader does not confirm: renewing twice does no harm. Up to cluster version
- * 7, each has an entry of its own, and they share only the round of replication.
+ * (lease-keeper.ts). The others share one, as do any that the leader does not confirm: renewing twice does no harm.
  *
  *     peer call "renewLeases"   varint count | per renewal: i64 lease | boolean has user | [string user]
  *     peer call "leaseTimes"    varint count | per lease: i64 lease
@@ -18,7 +17,7 @@ import {
   writeLease,
 } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
-import { hasRule, termBound } from '@balsa/raft/internal'
+import { termBound } from '@balsa/raft/internal'
 import { ByteReader, ByteWriter, invariant, messageOf } from '@balsa/util/internal'
 import { LeaseKeeper, type LeaseSettings, type LeaseTimes, type Renewal } from './lease-keeper.js'
 import type { StoreCallOptions, WriteOptions } from './member-store.js'
@@ -156,8 +155,6 @@ export class LeaseRenewals {
   async #log(group: readonly Pending[]): Promise<unknown> {
     const [first] = group
     invariant(first !== undefined, 'a group has a renewal')
-    if (!hasRule(this.#settings.machine.clusterVersion, 'openLeases'))
-      return Promise.all(group.map(({ renewal, options, resolve, reject }) => this.#replicate(renewal, options).then(resolve, reject)))
     const { user } = first.renewal
     const leases = group.map(({ renewal }) => renewal.lease)
     const options = { untilMs: latestDeadlineMs(group), forward: first.options.forward !== false }

@@ -8,7 +8,7 @@ import { ReadClock } from './read-clock.js'
 
 /** Starts a cluster without background duties, so that only reads log the time. A leader with a blocked event loop behaves like this. */
 async function idleCluster(role: 'leader' | 'follower') {
-  const cluster = await ServiceCluster.start([7, 7, 7], [0, 0, 0])
+  const cluster = await ServiceCluster.start([], [0, 0, 0])
   const member = cluster.withRole(role)
   const store = cluster.storeOn(member)
   await cluster.run(Promise.all([store.put('b/kept', 'kept'), store.put('b/code', 'expires', { ttlMs: 1000 })]))
@@ -72,7 +72,7 @@ describe("a read after a key's TTL has passed, when no log entry has recorded th
 })
 
 it('serves reads without waiting for a backlog of expired keys to be deleted', async () => {
-  const cluster = await ServiceCluster.start([7, 7, 7], [0, 0, 0])
+  const cluster = await ServiceCluster.start([], [0, 0, 0])
   const member = cluster.withRole('follower')
   const store = cluster.storeOn(member)
   await cluster.run(Promise.all(Array.from({ length: 1000 }, (_, at) => store.put(`b/${at}`, 'expires', { ttlMs: 1000 }))))

@@ -62,9 +62,8 @@ export class WallTimeGate {
 
   /** Whether this member's wall clock has jumped and the log's has not, or the reverse. It reads the clocks, and needs no timer. */
   get hasJumped(): boolean {
-    const { clock, machine } = this.#settings
-    const gapMs = this.#gapMs(ownOffsetMs(clock))
-    return Math.abs(gapMs - this.#checkedGapMs) > MIN_JUMP_MS && hasRule(machine.clusterVersion, 'wallDeadlines')
+    const gapMs = this.#gapMs(ownOffsetMs(this.#settings.clock))
+    return Math.abs(gapMs - this.#checkedGapMs) > MIN_JUMP_MS
   }
 
   #gapMs(offsetMs: number): number {
@@ -142,10 +141,10 @@ export class WallTimeGate {
 
   /** Resolves to whether the log is up to date, and this member has applied it. */
   async #askLeader(): Promise<boolean> {
-    const { replica, machine } = this.#settings
+    const { replica } = this.#settings
     const { leaderId } = replica
     if (leaderId === replica.id) return this.#log.check(MIN_JUMP_MS)
-    if (leaderId === null || !hasRule(machine.clusterVersion, 'wallDeadlines')) return false
+    if (leaderId === null) return false
     const [isLogged] = await replica.callPeer(leaderId, METHOD, new Uint8Array(0))
     if (isLogged !== 1) return false
     await replica.readWithAge({ type: 'stats' }, { timeoutMs: CATCH_UP_MS })

@@ -1,6 +1,4 @@
 import type { StoreAnswer, StoreBackend, StoreRequest } from '@balsa/kv/internal'
-import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
-import { hasRule } from '@balsa/raft/internal'
 
 /** At cluster version 1 a mirror adds a second, because etcd rounds TTLs. */
 const ETCD_ROUNDING_MS = 1000
@@ -25,7 +23,7 @@ export class ExpiryLimits {
     backend.attempt = (request, handlers) =>
       attempt(request, {
         onAnswer: (answer) => {
-          this.#record(request, answer, backend.clusterVersion ?? MAX_CLUSTER_VERSION)
+          this.#record(request, answer, backend.isEtcd === true)
           handlers.onAnswer(answer)
         },
         onError: (error, retryAfterMs) => handlers.onError(error, retryAfterMs),
@@ -40,10 +38,10 @@ export class ExpiryLimits {
     return Math.max(0, nowMs - limitMs - CLOCK_ROUNDING_MS)
   }
 
-  #record(request: StoreRequest, response: StoreAnswer, clusterVersion: number): void {
+  #record(request: StoreRequest, response: StoreAnswer, isEtcd: boolean): void {
     if (request.type !== 'query' || response.type !== 'answer') return
     const [{ query }, { answer }] = [request, response]
-    const fromMs = this.#now() + (hasRule(clusterVersion, 'epochs') ? 0 : ETCD_ROUNDING_MS)
+    const fromMs = this.#now() + (isEtcd ? ETCD_ROUNDING_MS : 0)
     const confirm = (lease: bigint, remainingMs: number): void => {
       if (remainingMs > 0) this.#confirmedUntilMs.set(lease, Math.max(this.#confirmedUntilMs.get(lease) ?? 0, fromMs + remainingMs))
     }

@@ -88,8 +88,8 @@ export type ImmediateReader = (query: ImmediateQuery) => KvAnswer | null
 
 /** The transport of a store's requests: a cluster over the network, or a replica in this process. */
 export interface StoreBackend {
-  /** True if flags can raise the server's size limits. The client then rejects only requests above the highest possible limits. */
-  readonly hasAdjustableLimits?: boolean
+  /** True for etcd's API. It lacks most of Balsa's commands and queries, and flags can raise its size limits. */
+  readonly isEtcd?: boolean
   /** The cluster version, if known. Calls use it to avoid sending commands that need a higher version. */
   readonly clusterVersion?: number | undefined
   /** True if the cluster checks the order of a session's writes. Absent for etcd, which has no sessions. */

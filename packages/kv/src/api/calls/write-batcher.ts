@@ -9,10 +9,9 @@
  * Only the attempt is shared. Each write keeps its sequence number, so its call has its own result, deadline and signal, and can be retried
  * alone.
  */
-import { addsData, encodeCommand, payloadBytes, refusalError } from '@balsa/machine/internal'
+import { addsData, encodeCommand, MAX_BATCH_WRITES, mayJoinBatch, payloadBytes, refusalError } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
-import { type BatchForm, batchFormOf } from './batch-forms.js'
 import type { CallEnvironment, Sender } from './call.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft } from './draft.js'
@@ -54,9 +53,9 @@ export class WriteBatcher {
   /** Takes the session's next write, which is ordered and depends on no other. Returns null if the caller must send it now, alone. */
   add(draft: Draft, bytes: number, session: ClientSession, sequence: number): BatchPlace | null {
     const { backend, clock } = this.#environment
-    const form = bytes <= MAX_BATCH_BYTES ? batchFormOf(draft, backend.clusterVersion ?? 1) : null
-    if (this.#open?.accepts(form, bytes, session, sequence) !== true) this.flush()
-    if (form === null) return null
+    const mayJoin = bytes <= MAX_BATCH_BYTES && mayJoinBatch(draft)
+    if (!mayJoin || this.#open?.accepts(bytes, session, sequence) !== true) this.flush()
+    if (!mayJoin) return null
     if (!this.#isGathering) {
       this.#isGathering = true
       clock.defer(this.#endIteration)
@@ -64,7 +63,7 @@ export class WriteBatcher {
     }
     const isAlone = sequence === session.firstUnanswered
     if (isAlone) return null
-    this.#open ??= new Batch(backend, form, session, sequence, this.#onSize)
+    this.#open ??= new Batch(backend, session, sequence, this.#onSize)
     return this.#open.add(draft, bytes)
   }
 
@@ -92,7 +91,6 @@ export class WriteBatcher {
 
 /** Writes with consecutive sequence numbers, until they are sent. */
 class Batch {
-  readonly #form: BatchForm
   readonly #session: ClientSession
   readonly #sequence: number
   readonly #writes: Draft[] = []
@@ -100,17 +98,16 @@ class Batch {
   readonly #attempt: SharedAttempt
   #bytes = 0
 
-  constructor(backend: StoreBackend, form: BatchForm, session: ClientSession, sequence: number, onSize: OnSize) {
-    this.#form = form
+  constructor(backend: StoreBackend, session: ClientSession, sequence: number, onSize: OnSize) {
     this.#session = session
     this.#sequence = sequence
     this.#attempt = new SharedAttempt(backend, this.#writes, null, onSize)
   }
 
-  accepts(form: BatchForm | null, bytes: number, session: ClientSession, sequence: number): boolean {
+  accepts(bytes: number, session: ClientSession, sequence: number): boolean {
     const { length } = this.#writes
     const follows = session === this.#session && sequence === this.#sequence + length && this.#attempt.pending === length
-    return follows && form === this.#form && length < form.maxWrites && this.#bytes + bytes <= MAX_BATCH_BYTES
+    return follows && length < MAX_BATCH_WRITES && this.#bytes + bytes <= MAX_BATCH_BYTES
   }
 
   add(draft: Draft, bytes: number): BatchPlace {
@@ -120,7 +117,7 @@ class Batch {
 
   extend(put: Draft, pack: Pack, bytes: number): boolean {
     const isLast = this.#writes.at(-1) === put && this.#attempt.pending === this.#writes.length
-    if (!this.#form.hasPacks || !isLast || this.#bytes + bytes > MAX_BATCH_BYTES) return false
+    if (!isLast || this.#bytes + bytes > MAX_BATCH_BYTES) return false
     if (this.#packs.at(-1) !== pack) this.#packs.push(pack)
     this.#bytes += bytes
     return true
@@ -133,7 +130,7 @@ class Batch {
     if (writes.length === 0) return
     const { id, firstUnanswered } = this.#session
     const stamp = { session: id, sequence: this.#sequence, firstUnanswered, isOrdered: true }
-    this.#attempt.send({ type: 'write', command: encodeCommand(this.#form.commandOf(stamp, writes)) })
+    this.#attempt.send({ type: 'write', command: encodeCommand({ type: 'batch', stamp, writes }) })
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Puts with `ttlMs` on etcd and below cluster version 3, where the client has to grant the key leases itself. Ann's
+ * Puts with `ttlMs` on etcd, where the client has to grant the key leases itself. Ann's
  * `put('code', '1234', { ttlMs: 60_000 })` becomes a grant of a lease for 60 s, and then a put of `code` with that lease.
  */
 import {

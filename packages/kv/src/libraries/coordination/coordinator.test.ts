@@ -2,7 +2,8 @@ import { BalsaError } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
 import { refusalError } from '../../../../machine/src/model/refusal-error.js'
 import { encodeCommand } from '../../../../machine/src/model/command.js'
-import { OneLog, Process } from './contenders.test-support.js'
+import { currentLog } from '../mirror/linked-store.test-support.js'
+import { Process } from './contenders.test-support.js'
 import { Coordinator } from './coordinator.js'
 import type { Held, Lead, Leadership } from './types.js'
 
@@ -15,7 +16,7 @@ const rejected = (work: Promise<unknown>): Promise<unknown> => work.then(() => '
 const untilAborted = ({ signal }: Lead): Promise<void> => new Promise((resolve) => signal.addEventListener('abort', () => resolve()))
 
 function setup(count: number) {
-  const log = new OneLog()
+  const log = currentLog()
   return { log, contenders: Array.from({ length: count }, () => new Contender(log)) }
 }
 

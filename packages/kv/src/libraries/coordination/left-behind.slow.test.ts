@@ -1,7 +1,8 @@
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import * as fc from 'fast-check'
 import { it } from 'vitest'
-import { OneLog, Process } from './contenders.test-support.js'
+import { currentLog } from '../mirror/linked-store.test-support.js'
+import { type OneLog, Process } from './contenders.test-support.js'
 
 const FAULTS = ['silent', 'refuses', 'away'] as const
 
@@ -43,7 +44,7 @@ async function disturb(log: OneLog, processes: readonly Process[], random: Seede
 
 it('leaves no abandoned lock behind after random faults of holders and waiters', async () => {
   const run = async (seed: number): Promise<void> => {
-    const log = new OneLog(seed)
+    const log = currentLog(seed)
     const random = log.random.fork()
     const processes = Array.from({ length: 4 }, () => new Process(log))
     let isOver = false

@@ -10,7 +10,6 @@ import { forLibrary } from '../../api/calls/watch-limit.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, momentOf } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
-import { isUnavailable } from '../../api/calls/commands.js'
 import { acquireResult } from '../../api/calls/results.js'
 
 export interface QueueEntry {
@@ -147,7 +146,7 @@ async function staysAsFirst({ store }: CoordinationEnvironment, prefix: Uint8Arr
 }
 
 /**
- * Joins the queue with the single `acquire` command. Returns null if the cluster does not support that command. The client chooses the
+ * Joins the queue with the single `acquire` command. Returns null on etcd, which lacks that command. The client chooses the
  * lease id, so that it can leave the queue even if it never gets the response.
  */
 async function enterWithOneCommand(
@@ -158,7 +157,7 @@ async function enterWithOneCommand(
   call: CallOptions,
 ): Promise<{ readonly lease: KeptLease; readonly createRevision: number; readonly isFirst: boolean } | null> {
   const { commands, clock } = environment
-  if (commands?.mayHave('lockCommand') !== true) return null
+  if (commands === undefined || commands.isEtcd) return null
   const id = newLockLease(environment)
   const sent = momentOf(environment)
   const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sent, prefix)
@@ -167,7 +166,6 @@ async function enterWithOneCommand(
     const { createRevision, isFirst } = await commands.write('lock', call, acquireResult, () => draft)
     return { lease: keep(), createRevision, isFirst }
   } catch (error) {
-    if (isUnavailable(error)) return null
     if (error instanceof BalsaError && error.family === 'unknown') await settledWithin(clock, LEAVING_MS, keep().release())
     throw error
   }
@@ -244,7 +242,7 @@ export async function firstContender(
   options: ReadOptions,
 ): Promise<KeyValue | undefined> {
   // Only the native protocol has the lock command, and it always carries leases.
-  const hasLeases = commands?.mayHave('lockCommand') === true
+  const hasLeases = commands?.isEtcd === false
   for (const entry of entries) {
     if (isContender(prefix, entry)) return entry
     if (hasLeases || entry.lease !== 0n || !/^-?[1-9a-f][0-9a-f]{0,15}$/.test(keyToString(entry.key.subarray(prefix.length)))) continue

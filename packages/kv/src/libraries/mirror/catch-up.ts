@@ -3,9 +3,7 @@
  * proof that no event is missing. A member reports the watch's position on request. With etcd,
  * the client reads the selection's key count and newest put instead, which makes the server scan those keys.
  */
-import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { BalsaError, type Timer } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
 import { offAbort, onAbort } from '@balsa/util/internal'
 import type { Selection } from '../../api/store-types.js'
 import type { Contents } from './contents.js'
@@ -96,7 +94,7 @@ export class CatchUp {
   }
 
   get #hasProgressRequests(): boolean {
-    return hasRule(this.#environment.backend.clusterVersion ?? MAX_CLUSTER_VERSION, 'watchProgressRequests')
+    return !this.#environment.commands.isEtcd
   }
 
   #remove(waiter: Waiter): void {

@@ -10,8 +10,6 @@ export interface MirrorEnvironment extends Omit<MultiStepEnvironment, 'store'> {
   /** The clock for ages, TTLs and background timers. It counts suspensions. The deadlines of calls use `clock` instead. */
   readonly mirrorClock: Clock
   readonly suspensions: Suspensions
-  /** The cluster version, if known. etcd counts as version 1. */
-  readonly backend: { readonly clusterVersion?: number | undefined }
   query(query: ClientQuery, options: CallOptions): Promise<ClientQueryAnswer>
   watch(selection: Selection, options: WatchOptions): WatchCall
 }

@@ -1,6 +1,5 @@
 /** Reads the remaining time of a mirror's leases in few requests. etcd and older clusters take one request per lease. */
-import { MAX_CLUSTER_VERSION, MAX_TIMED_LEASES } from '@balsa/machine/internal'
-import { hasRule } from '@balsa/raft/internal'
+import { MAX_TIMED_LEASES } from '@balsa/machine/internal'
 import { unexpectedResponse } from '../../api/calls/transactions.js'
 import { hasCode } from '../../api/calls/budget.js'
 import type { MirrorEnvironment } from './environment.js'
@@ -37,13 +36,9 @@ export class LeaseTimes {
     })
   }
 
-  get #version(): number {
-    return this.#environment.backend.clusterVersion ?? MAX_CLUSTER_VERSION
-  }
-
   #pump(): void {
     if (this.#signal.aborted) for (const { reject } of this.#waiting.splice(0)) reject(this.#signal.reason)
-    const [maxRequests, size] = hasRule(this.#version, 'leaseTimesQuery') ? [MAX_BATCHES, MAX_TIMED_LEASES] : [MAX_SINGLE_LOOKUPS, 1]
+    const [maxRequests, size] = this.#environment.commands.isEtcd ? [MAX_SINGLE_LOOKUPS, 1] : [MAX_BATCHES, MAX_TIMED_LEASES]
     while (this.#waiting.length > 0 && this.#inFlight < maxRequests) void this.#send(this.#waiting.splice(0, size))
   }
 
@@ -53,8 +48,7 @@ export class LeaseTimes {
     try {
       const [suspendedMs, sentMs] = [suspensions.totalMs, clock.now()]
       const times = await this.#request(lookups.map(({ lease }) => lease))
-      // etcd counts as cluster version 1, so every cluster at that version gets the margin.
-      const receivedMs = clock.now() + (hasRule(this.#version, 'epochs') ? 0 : ETCD_ROUNDING_MS)
+      const receivedMs = clock.now() + (this.#environment.commands.isEtcd ? ETCD_ROUNDING_MS : 0)
       const isOutdated = suspensions.totalMs > suspendedMs
       for (const [at, { lease, resolve }] of lookups.entries()) {
         const ms = times[at] ?? null

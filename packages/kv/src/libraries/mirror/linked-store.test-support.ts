@@ -31,11 +31,13 @@ class Gate {
   }
 }
 
-export function currentLog(): OneLog {
-  const log = new OneLog()
+export function currentLog(seed = 1): OneLog {
+  const log = new OneLog(seed)
   log.apply(encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
   return log
 }
+
+export type Server = 'Balsa' | 'etcd'
 
 /** A store whose responses and watch events can be held back. Each event arrives in a delivery of its own. */
 export class LinkedStore extends SessionStore {
@@ -50,8 +52,8 @@ export class LinkedStore extends SessionStore {
     breakWatches(): void
   }
 
-  /** With etcd's `clusterVersion`, 1, the fake member ignores progress requests. */
-  constructor(log: OneLog, clusterVersion: number = MAX_CLUSTER_VERSION, options: Partial<SessionStoreOptions> = {}) {
+  /** As etcd, the fake member ignores progress requests. */
+  constructor(log: OneLog, server: Server = 'Balsa', options: Partial<SessionStoreOptions> = {}) {
     const ports = { clock: log.clock, random: log.random.fork(), ...options }
     const local = new LocalBackend({ connect: () => channel, close: async () => undefined }, ports)
     const channel = new DirectChannel(new Process(log), log.clock)
@@ -76,7 +78,7 @@ export class LinkedStore extends SessionStore {
       log.clock.setTimer(busyUntilMs - log.clock.now() + link.roundTripMs, deliver)
     }
     const backend: StoreBackend = {
-      clusterVersion,
+      isEtcd: server === 'etcd',
       attempt(request, handlers) {
         if (request.type === 'query' && request.query.type === 'range' && request.query.request.sortTarget !== 'key') link.scans += 1
         link.requests += 1
@@ -96,7 +98,7 @@ export class LinkedStore extends SessionStore {
         }
         open()
         return {
-          credit: (bytes) => (bytes > 0 || clusterVersion >= 4 ? attempt?.credit(bytes) : undefined),
+          credit: (bytes) => (bytes > 0 || server === 'Balsa' ? attempt?.credit(bytes) : undefined),
           cancel: () => attempt?.cancel(),
           silent: () => 0,
         }

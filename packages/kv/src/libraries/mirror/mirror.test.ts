@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
 import type { Selection } from '../../api/store-types.js'
-import { currentLog, LinkedStore } from './linked-store.test-support.js'
+import { currentLog, LinkedStore, type Server } from './linked-store.test-support.js'
 import type { Mirror, MirrorOptions } from './types.js'
 
 const shown = (mirror: Mirror): string =>
@@ -12,9 +12,9 @@ const put = (key: string, value: string) => ({ type: 'put', key, value }) as con
 const code = (expected: string): unknown => expect.objectContaining({ code: expected })
 
 /** Opens a mirror of `m/` on `store`. `other` is a second client. `changes` records one string per listener call. */
-async function mirrored(version = 5, options: MirrorOptions = {}, selection: Selection = { prefix: 'm/' }) {
+async function mirrored(server: Server = 'Balsa', options: MirrorOptions = {}, selection: Selection = { prefix: 'm/' }) {
   const log = currentLog()
-  const [store, other] = [new LinkedStore(log, version), new LinkedStore(log)]
+  const [store, other] = [new LinkedStore(log, server), new LinkedStore(log)]
   await log.run(other.transaction({ success: [put('m/a', '1'), put('m/b', '1'), put('n', '1')] }))
   const mirror = await log.run(store.mirror(selection, options))
   const changes: string[] = []
@@ -23,9 +23,9 @@ async function mirrored(version = 5, options: MirrorOptions = {}, selection: Sel
   return { log, store, other, mirror, changes, link: store.link }
 }
 
-describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
+describe.each(['Balsa', 'etcd'] as const)('on %s, a mirror', (server) => {
   it('applies each transaction to the mirror atomically', async () => {
-    const { log, other, mirror, changes, link } = await mirrored(version)
+    const { log, other, mirror, changes, link } = await mirrored(server)
     link.events.close()
     await log.run(other.transaction({ success: [put('m/c', '2'), put('n', '2'), { type: 'delete', key: 'm/b' }, put('m/a', '2')] }))
     const seen: string[] = []
@@ -39,7 +39,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
   })
 
   it("shows each kind of write by the mirror's own store as soon as the write resolves", async () => {
-    const { log, store, mirror, link } = await mirrored(version)
+    const { log, store, mirror, link } = await mirrored(server)
     const { id: lease } = await log.run(store.grantLease(60_000))
     const writes: (readonly [() => Promise<unknown>, RegExp])[] = [
       [() => store.put('m/a', '2'), /a=2/],
@@ -64,7 +64,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
   })
 
   it("shows a key as missing once its own store's delete resolves, even if the delete was a no-op", async () => {
-    const { log, store, other, mirror, link } = await mirrored(version)
+    const { log, store, other, mirror, link } = await mirrored(server)
     link.events.close()
     await log.run(other.delete('m/a').then(() => other.put('n', '2')))
     log.clock.setTimer(200, () => link.events.open())
@@ -72,7 +72,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
   })
 
   it('shows all earlier writes after sync, whether or not the mirrored keys have changed', async () => {
-    const { log, other, mirror, link } = await mirrored(version)
+    const { log, other, mirror, link } = await mirrored(server)
     for (const [write, expected] of [
       [() => other.put('n', '2'), 'm/a=1 m/b=1'],
       [() => other.put('m/a', '2'), 'm/a=2 m/b=1'],
@@ -89,11 +89,11 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
         ),
       ).toEqual([expected, revision])
     }
-    expect(link.scans > 0).toBe(version < 4)
+    expect(link.scans > 0).toBe(server === 'etcd')
   })
 
   it('keeps ageMs low while only other keys change, and refuses reads past maxStaleMs', async () => {
-    const { log, other, mirror, link } = await mirrored(version, { maxStaleMs: 400 })
+    const { log, other, mirror, link } = await mirrored(server, { maxStaleMs: 400 })
     for (let round = 0; round < 50; round++) {
       await log.run(other.put('n', ''))
       await log.pass(30)
@@ -109,7 +109,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
   })
 
   it('is readable after a sync that took longer than maxStaleMs', async () => {
-    const { log, other, mirror, link } = await mirrored(version, { maxStaleMs: 400 })
+    const { log, other, mirror, link } = await mirrored(server, { maxStaleMs: 400 })
     link.events.close()
     await log.run(other.put('m/a', '2'))
     log.clock.setTimer(1000, () => link.events.open())
@@ -117,7 +117,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
   })
 
   it('reloads after compaction, and reports the difference as one change', async () => {
-    const { log, other, mirror, changes, link } = await mirrored(version)
+    const { log, other, mirror, changes, link } = await mirrored(server)
     await log.run(other.put('m/c', '1'))
     link.opening.close()
     link.breakWatches()
