@@ -11,10 +11,11 @@
  *     worker-source-HASH.cjs    the code of a member's thread as strings, which survive an application's bundler
  *     worker-entry-HASH.cjs     runs those strings
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { linkEntries } from './bundle/chunks.ts'
 import { writeCommonJs } from './bundle/commonjs.ts'
+import { publicDeclarations } from './bundle/declarations.ts'
 import { inlinedLibraries, isExternal } from './bundle/inlined.ts'
 import { internalClasses } from './bundle/internal-classes.ts'
 import { LATE_BUILTINS } from './bundle/late-builtins.ts'
@@ -38,21 +39,6 @@ const packageFiles = () =>
       return Object.entries(exports).map(([path, target]) => [name + path.slice(1), join(folder, target.default)])
     }),
   )
-
-/** The declaration files that the entry points import, directly or not. */
-function publicDeclarations() {
-  const modules = packageFiles()
-  const declarationsOf = (file: string) => file.replace(/\.js$/, '.d.ts')
-  const found = new Set(entryPoints().map(({ file }) => declarationsOf(file)))
-  for (const file of found) {
-    for (const [, name = ''] of readFileSync(file, 'utf8').matchAll(/(?:\bfrom |\bimport[ (])['"]([^'"]+)['"]/g)) {
-      const imported = name.startsWith('.') ? join(dirname(file), name) : modules.get(name)
-      // Skip missing files, because the regular expression also matches imports in a comment's example.
-      if (imported !== undefined && existsSync(declarationsOf(imported))) found.add(declarationsOf(imported))
-    }
-  }
-  return [...found]
-}
 
 /** @param folder the package whose files are copied */
 function copyDeclarations(files: readonly string[], folder: string, target: string) {
@@ -145,7 +131,10 @@ export async function bundlePackage() {
   rmSync(BUNDLE, { recursive: true, force: true })
   mkdirSync(BUNDLE, { recursive: true })
   await Promise.all([writeLibraries(), joinModules(join(BALSA, 'dist/bin/balsad.js'), join(BUNDLE, 'balsad.js'))])
-  const declarations = publicDeclarations()
+  const declarations = publicDeclarations(
+    entryPoints().map(({ file }) => file),
+    packageFiles(),
+  )
   copyDeclarations(declarations, BALSA, TYPES)
   writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }')
   for (const folder of lowerPackages()) includeTypes(declarations, folder)

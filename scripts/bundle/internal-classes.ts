@@ -9,6 +9,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parseAst } from 'rolldown/parseAst'
 import type { ESTree } from 'rolldown/utils'
+import { declarationsOf } from './declarations.ts'
 
 /** The fields of a syntax node that can refer to a declaration. Each kind of node has some of them. */
 interface Syntax {
@@ -106,8 +107,6 @@ const declarationFilesIn = (folder: string) =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.d.ts') && !/\.test(-support)?\./.test(path))
     .map((path) => join(folder, path))
-
-const declarationsOf = (file: string) => file.replace(/\.js$/, '.d.ts')
 
 /** Returns a function that tells whether a compiled file's class is internal. */
 export function internalClasses({ folders, entries, packages }: Layout): (file: string, name: string) => boolean {
