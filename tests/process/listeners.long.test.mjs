@@ -160,8 +160,7 @@ test('notifies systemd from the main process, and logs to a file that can be rot
   const systemd = new Running('python3', ['-c', SYSTEMD], { cwd: directory })
   await systemd.until('listening')
   const flags = [ALONE, `--listen-client-urls=${await freeUrl()}`, '--log-outputs=log', '--enable-v2']
-  // Clear PATH, so that the member cannot fall back on the systemd-notify program.
-  const member = await balsad(directory, flags, { NOTIFY_SOCKET: join(directory, 'notify'), PATH: '' })
+  const member = await balsad(directory, flags, { NOTIFY_SOCKET: join(directory, 'notify') })
   const pid = Number(/pid (\d+)/.exec(member.out)?.[1])
   await systemd.until(`READY=1 from ${pid}\n`)
   const log = join(directory, 'log')

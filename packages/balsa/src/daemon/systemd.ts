@@ -1,6 +1,4 @@
 /** The readiness notification of a systemd unit with `Type=notify`; see sd_notify(3). */
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import type { Logger } from '@balsa/raft/internal'
 import { messageOf } from '@balsa/util/internal'
 
@@ -8,14 +6,14 @@ import { messageOf } from '@balsa/util/internal'
 export async function notifyReady(socketPath: string | undefined, logger: Pick<Logger, 'warn'>): Promise<void> {
   if (socketPath === undefined || socketPath === '') return
   try {
-    await sendDirectly(socketPath).catch(() => sendThroughHelper(socketPath))
+    await sendReady(socketPath)
   } catch (error) {
     logger.warn({ socket: socketPath, error: messageOf(error) }, 'cannot notify systemd of readiness: use Type=exec in the unit')
   }
 }
 
 /** Sends READY=1 with an addon, as Node.js has no Unix datagram sockets. By default systemd accepts it only from the main process. */
-async function sendDirectly(socketPath: string): Promise<void> {
+async function sendReady(socketPath: string): Promise<void> {
   const { DgramSocket } = await import('node-unix-socket')
   const socket = new DgramSocket()
   const message = Buffer.from('READY=1')
@@ -27,9 +25,4 @@ async function sendDirectly(socketPath: string): Promise<void> {
   } finally {
     socket.close()
   }
-}
-
-/** Runs systemd-notify: the fallback for abstract sockets or a missing addon. A non-root member's unit needs `NotifyAccess=all`. */
-async function sendThroughHelper(socketPath: string): Promise<void> {
-  await promisify(execFile)('systemd-notify', ['--ready'], { env: { ...process.env, NOTIFY_SOCKET: socketPath }, timeout: 10_000 })
 }
