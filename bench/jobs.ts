@@ -21,7 +21,7 @@ import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
 import { median, withRange } from './load/median.ts'
 import { VALKEY } from './load/valkey.ts'
 
-const PACKAGES = ['bullmq@6.9.0', 'ioredis@6.2.0']
+const PACKAGES = ['bullmq@6.9.14', 'ioredis@6.2.0']
 const TURN_MS = 1500
 const SCHEDULES = 500
 /** The time that the instances get to declare their schedules. */

@@ -106,7 +106,8 @@ async function valkeyParts({ endpoint, isDurable }: ValkeyBackend): Promise<Part
     : writer
   const sendCommand = (...command: string[]) => client.sendCommand(command)
   return {
-    sessions: new (load('connect-redis').RedisStore)({ client }),
+    // connect-redis exports nothing to `require`, so this names its file.
+    sessions: new (load('./node_modules/connect-redis/dist/connect-redis.js').RedisStore)({ client }),
     limits: (prefix) => new (load('rate-limit-redis').RedisStore)({ prefix, sendCommand }),
     adapter: load('@socket.io/redis-adapter').createAdapter(await connect(), await connect()),
     get: async (key) => JSON.parse(await client.get(`cache/${key}`)) ?? undefined,

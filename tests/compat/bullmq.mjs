@@ -14,7 +14,7 @@ import { onBalsa, onBullmq } from './bullmq/sides.mjs'
 import { Running, succeed } from './checks.mjs'
 import { fromCondaForge } from './programs.mjs'
 
-const PACKAGES = ['bullmq@6.9.0', 'ioredis@6.2.0']
+const PACKAGES = ['bullmq@6.9.14', 'ioredis@6.2.0']
 const CASES = { ...CALLS, ...DEFAULTS, ...RECIPES }
 
 export const size = 1

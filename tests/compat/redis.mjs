@@ -22,17 +22,17 @@ const FRAMEWORKS = [
   'express-session@1.19.0',
   'express-rate-limit@8.7.6',
   'fastify@5.12.10',
-  '@fastify/cookie@11.0.2',
+  '@fastify/cookie@11.1.6',
   '@fastify/session@11.2.2',
-  '@fastify/rate-limit@11.3.0',
+  '@fastify/rate-limit@11.3.1',
 ]
 const COUNTERPARTS = [
   'redis@6.4.0',
   'ioredis@6.2.0',
   '@socket.io/redis-adapter@8.3.0',
-  'connect-redis@9.0.0',
-  'rate-limit-redis@6.0.1',
-  'bullmq@6.9.0',
+  'connect-redis@11.0.0',
+  'rate-limit-redis@6.0.2',
+  'bullmq@6.9.14',
 ]
 const PARTS = ['rows', 'sequences', 'adapters', 'generated', 'versions', 'sockets', 'moving']
 const wanted = process.env['REDIS']?.split(',') ?? PARTS

@@ -184,7 +184,7 @@ test('the example of testing.md passes under Vitest', async (t) => {
 test("Nest's cache module keeps its entries in the store, as adapters.md shows", async (t) => {
   const nest = mkdtempSync(join(tmpdir(), 'balsa-nest-'))
   t.after(() => rmSync(nest, { recursive: true, force: true }))
-  const packages = ['@nestjs/common@12.6.3', '@nestjs/core@12.6.3', '@nestjs/cache-manager@12.0.5', 'cache-manager@7.2.9', 'keyv@5.6.0']
+  const packages = ['@nestjs/common@12.9.0', '@nestjs/core@12.9.0', '@nestjs/cache-manager@12.0.6', 'cache-manager@8.0.1', 'keyv@6.3.0']
   await install(nest, ['--ignore-scripts', ...packages])
   symlinkSync(join(project, 'node_modules/balsa'), join(nest, 'node_modules/balsa'))
   const program = `import { CACHE_MANAGER } from '@nestjs/cache-manager'

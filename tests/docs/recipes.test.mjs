@@ -16,7 +16,7 @@ import { codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
 import { install } from './terminal.mjs'
 
-const FRAMEWORKS = ['express@5.3.0', '@nestjs/common@12.6.3', '@nestjs/core@12.6.3']
+const FRAMEWORKS = ['express@5.3.0', '@nestjs/common@12.9.0', '@nestjs/core@12.9.0']
 const project = mkdtempSync(join(tmpdir(), 'balsa-recipes-'))
 const load = createRequire(join(project, 'app.js'))
 before(async () => {

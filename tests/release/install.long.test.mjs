@@ -24,6 +24,7 @@ const folder = await mkdtemp(join(tmpdir(), 'balsa-install-'))
 const clone = join(folder, 'clone')
 const tarball = join(clone, `balsa-${version}.tgz`)
 const QUIET = ['--no-audit', '--no-fund', '--prefer-offline']
+const PNPM_ADD = ['npx', '--yes', 'pnpm@12.32.0', 'add', '--store-dir', join(folder, 'store')]
 
 const FAILOVER = `import assert from 'node:assert/strict'
 import { connect } from 'balsa'
@@ -121,7 +122,7 @@ test('the tarball has no dead link, and packing leaves the clone unchanged', asy
 })
 
 test('pnpm add and npm install -g give working installations', async (t) => {
-  const cwd = await newApp('pnpm', ['npx', '--yes', 'pnpm@10.18.0', 'add', '--store-dir', join(folder, 'store'), tarball])
+  const cwd = await newApp('pnpm', [...PNPM_ADD, tarball])
   await checkLibrary(cwd)
   assert.equal(await succeed([join(cwd, 'node_modules/.bin/balsactl'), '--version']), `balsactl ${version}\n`)
   await succeed(['npm', 'install', '--global', '--prefix', join(folder, 'global'), ...QUIET, tarball], { cwd })

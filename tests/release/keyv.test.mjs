@@ -1,15 +1,20 @@
 /** Tests the adapter with Keyv 5 and 6, also on the key layout of 0.2.0. */
 import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { testStore } from 'balsa'
 import { KeyvBalsa } from 'balsa/keyv'
-import { Keyv as Keyv5 } from 'keyv'
-import { Keyv as Keyv6 } from 'keyv-6'
+import { Keyv as Keyv6 } from 'keyv'
+import { succeed } from '../compat/checks.mjs'
+import { installKeyv5 } from './keyv-5.ts'
 import { PREVIOUS, releasedBuild } from './released-build.mjs'
 
 const { KeyvBalsa: Previous } = await import(join(releasedBuild().index, '../keyv.js'))
+const keyv5Folder = await installKeyv5()
+const { Keyv: Keyv5 } = createRequire(join(keyv5Folder, 'package.json'))('keyv')
 const HOUR_MS = 3_600_000
 
 /** Stores entries as 0.2.0 did: under the namespace that a Keyv instance set last. old-stores.test.mjs reads entries of the real one. */
@@ -43,6 +48,37 @@ async function list(keyv) {
   for await (const [key, value] of keyv.iterator()) entries.push(`${key}=${value}`)
   return entries.sort((a, b) => a.localeCompare(b))
 }
+
+const PUBLISHED_SUITE = `import { mkdtempDisposable } from 'node:fs/promises'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
+import { Keyv } from 'keyv'
+import * as vitest from 'vitest'
+
+const load = createRequire(${JSON.stringify(import.meta.filename)})
+const { KeyvBalsa } = load('balsa/keyv')
+const directory = await mkdtempDisposable(join(tmpdir(), 'balsa-keyv-'))
+const store = await load('balsa').openStore({ dataDir: directory.path })
+vitest.afterAll(() => store.close().then(directory.remove))
+
+// Allow retries: some cases expect a write and a read to finish within a TTL of 100 ms, which a busy machine can miss.
+vitest.describe('KeyvBalsa', { retry: 5 }, () => {
+  keyvTestSuite(vitest, Keyv, () => new KeyvBalsa(store))
+  keyvIteratorTests(vitest, Keyv, () => new KeyvBalsa(store))
+})
+`
+
+test("Keyv's published suite passes", async () => {
+  writeFileSync(join(keyv5Folder, 'published.test.mjs'), PUBLISHED_SUITE)
+  // Without a configuration of its own, Vitest would take that of the checkout.
+  writeFileSync(join(keyv5Folder, 'vitest.config.mjs'), 'export default { test: { testTimeout: 60_000 } }')
+  const vitest = [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=json']
+  const report = JSON.parse(await succeed(vitest, { cwd: keyv5Folder, timeoutMs: 300_000 }))
+  assert.ok(report.numTotalTests > 0)
+  assert.equal(report.numPassedTests, report.numTotalTests)
+})
 
 for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
   test(`${name}: reads see bulk writes that are not awaited`, async (t) => {

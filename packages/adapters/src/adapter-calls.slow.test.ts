@@ -57,7 +57,7 @@ describe.each(['open', 'promised'])('calls that are not awaited, on a store that
 
   it('are seen by each read of Keyv', async () => {
     const keyv = new Keyv({ store: new KeyvBalsa((await given()).store), throwOnErrors: true })
-    const reads = [() => keyv.get('a'), () => keyv.has('a'), () => keyv.getMany(['a', 'b']), () => all(keyv.iterator?.(undefined))]
+    const reads = [() => keyv.get('a'), () => keyv.has('a'), () => keyv.getMany(['a', 'b']), () => all(keyv.iterator())]
     const results = []
     for (const read of reads) {
       void keyv.set('a', 1)

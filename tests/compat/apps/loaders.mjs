@@ -81,7 +81,7 @@ export async function jest(project) {
 
 /** @param {Project} project */
 export async function typescript(project) {
-  await project.install('typescript@7.1.2', '@types/node@26.6.13', 'keyv@5.6.0', '@types/express-session@1.19.0', ...PEERS)
+  await project.install('typescript@7.1.2', '@types/node@26.6.13', 'keyv@6.3.0', '@types/express-session@1.19.0', ...PEERS)
   project.write(
     'app.ts',
     `${PROGRAM}
@@ -125,7 +125,7 @@ export async function esbuild(project) {
 
 /** @param {Project} project */
 export async function nft(project) {
-  await project.install('@vercel/nft@1.11.23')
+  await project.install('@vercel/nft@1.11.36')
   project.write('app.mjs', PROGRAM)
   project.write('app.cjs', PROGRAM.replace(/.*/, `const ${NAMES} = require('balsa')`))
   for (const file of ['app.mjs', 'app.cjs']) {
@@ -142,7 +142,7 @@ export async function nft(project) {
 export async function pnpm(project) {
   const { directory, tarball } = project.setup
   const tools = join(directory, 'pnpm-tools')
-  await project.run(['npm', 'install', '--prefix', tools, '--no-audit', '--no-fund', 'pnpm@12.31.0'])
+  await project.run(['npm', 'install', '--prefix', tools, '--no-audit', '--no-fund', 'pnpm@12.32.0'])
   project.write('app.mjs', PROGRAM)
   await project.check('installs without a question about scripts', async () => {
     const registry = await project.run(['npm', 'config', 'get', 'registry'])

@@ -29,7 +29,7 @@ globalThis.fetch = (url, ...rest) => (String(url).startsWith('https:') ? Promise
 
 /** @param {Project} project */
 export async function next(project) {
-  await project.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', 'tailwindcss@4.3.5', '@tailwindcss/postcss@4.3.5')
+  await project.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', 'tailwindcss@4.3.7', '@tailwindcss/postcss@4.3.7')
   await project.writeSharedStore()
   project.write('app/page.js', PAGE)
   project.write('app/count/route.js', ROUTE)

@@ -16,7 +16,7 @@ export async function POST() {
 /** @param {import('./project.mjs').Project} project */
 export async function svelteKit(project) {
   project.write('package.json', '{ "private": true, "type": "module" }')
-  await project.install('@sveltejs/kit@3.7.0', '@sveltejs/vite-plugin-svelte@7.4.0', 'svelte@5.64.0', 'vite@8.4.6')
+  await project.install('@sveltejs/kit@3.7.1', '@sveltejs/vite-plugin-svelte@7.5.0', 'svelte@5.66.0', 'vite@8.4.6')
   await project.writeSharedStore()
   project.edit('store.mjs', 'export const', "export const edition = 'first'\nexport const")
   project.write('vite.config.js', "import { sveltekit } from '@sveltejs/kit/vite'\nexport default { plugins: [sveltekit()] }")

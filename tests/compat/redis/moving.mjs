@@ -110,6 +110,8 @@ async function checkTheEnd(project, { instances, load }, store) {
 /** Works in a folder of the project that `setup` describes, and uses that project's packages. */
 export async function moving(setup) {
   const project = new Project({ ...setup, name: `${setup.name}/moving` })
+  // The manual's application is CommonJS, and later releases cannot be required.
+  await project.install('--legacy-peer-deps', 'connect-redis@10.0.0')
   const library = createRequire(join(project.cwd, 'package.json'))
   // A server of its own, because the last checks run without it.
   const valkey = await startValkey(setup.directory, false)

@@ -1,5 +1,5 @@
+import { styleText } from 'node:util'
 import { escapeControl } from '@balsa/server/internal'
-import pc from 'picocolors'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type EndpointReport, fetchCluster, warnings } from '../member-report.js'
 import { type CommonFlags, commonOptions } from '../options.js'
@@ -93,13 +93,15 @@ function transfers(reports: readonly EndpointReport[]): readonly string[] {
 }
 
 function painter(reports: readonly EndpointReport[], io: Io): (text: string, row: number) => string {
-  const colours = pc.createColors(io.stdoutIsTerminal && io.environment['NO_COLOR'] === undefined)
+  if (!io.stdoutIsTerminal || io.environment['NO_COLOR'] !== undefined) return (text) => text
+  // `io` decides, and need not be this process's standard output.
+  const always = { validateStream: false }
   return (text, row) => {
-    if (row < 0) return colours.bold(text)
+    if (row < 0) return styleText('bold', text, always)
     const member = reports[row]?.status ?? null
-    if (member === null) return colours.red(text)
-    if (!member.ready) return colours.yellow(text)
-    return member.role === 'leader' ? colours.green(text) : text
+    if (member === null) return styleText('red', text, always)
+    if (!member.ready) return styleText('yellow', text, always)
+    return member.role === 'leader' ? styleText('green', text, always) : text
   }
 }
 

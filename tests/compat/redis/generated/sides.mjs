@@ -7,7 +7,7 @@ import { succeed } from '../../checks.mjs'
 import { iterations, StoreCalls } from './http.mjs'
 
 /** @fastify/session 11.1 is the last that takes connect-redis as it is. The other libraries are those of the checkout. */
-const PACKAGES = ['redis@6.4.0', 'ioredis@6.2.0', 'connect-redis@9.0.0', 'rate-limit-redis@6.0.1', '@fastify/session@11.1.1']
+const PACKAGES = ['redis@6.4.0', 'ioredis@6.2.0', 'connect-redis@11.0.0', 'rate-limit-redis@6.0.2', '@fastify/session@11.1.1']
 /** Every call to Balsa takes this many event-loop iterations, so that a handler's next steps find its write pending. */
 const LATENCY_ITERATIONS = 8
 const REAL_TIMERS = { setTimeout, clearTimeout }
@@ -156,7 +156,8 @@ export async function redisSide(load, endpoint) {
   await ioredis.flushall()
   const client = load('redis').createClient({ url: `redis://${endpoint}` })
   await client.connect()
-  const { RedisStore } = load('connect-redis')
+  // connect-redis exports nothing to `require`, so this names its file.
+  const { RedisStore } = load('./node_modules/connect-redis/dist/connect-redis.js')
   return {
     isQuick: true,
     expressSessions: ({ disableTouch }) => stayingEnded(keepingExpiry(new RedisStore({ client, disableTouch }))),
