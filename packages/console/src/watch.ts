@@ -1,4 +1,5 @@
 import { prefixRange } from '@balsa/kv/internal'
+import { CHANNELS_ROOT, libraryKeyOf } from '@balsa/machine/internal'
 import { messageOf } from '@balsa/util/internal'
 import { showKey } from './bytes.js'
 import { preview } from './content.js'
@@ -112,16 +113,14 @@ export interface Line {
 }
 
 const PREVIEW_LENGTH = 200
-/** A channel's namespace and name. As in a JSON view, a key such as `tv_channels/1/news` is the application's. */
-const CHANNEL_KEY = /^(.*?[^\w\x80-\uffff])??_channels\/1\/(.+)$/s
 
 /** Converts an event to a line with only a preview of the value, because hundreds of full values could take hundreds of megabytes. */
 export function lineOf({ type, entry }: WatchEvent, atMs: number): Line {
   const key = showKey(entry.key)
   const line = { atMs, type, revision: entry.modRevision, key, value: type === 'delete' ? '' : preview(entry.value, PREVIEW_LENGTH) }
-  const [, namespace, channel] = CHANNEL_KEY.exec(key) ?? []
-  if (channel === undefined) return line
-  const named = { ...line, key: `channel ${channel}${namespace === undefined ? '' : ` in ${namespace}`}` }
+  const own = libraryKeyOf(key)
+  if (own?.root !== CHANNELS_ROOT) return line
+  const named = { ...line, key: `channel ${own.path}${own.namespace === '' ? '' : ` in ${own.namespace}`}` }
   // The key of a channel expires a second after its last message.
   return type === 'put' ? { ...named, type: 'message' } : { ...named, value: 'idle: its last message is no longer stored' }
 }

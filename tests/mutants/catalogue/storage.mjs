@@ -9,7 +9,7 @@ export const storage = [
   {
     key: 'SG1',
     title: 'a member that has spent its reserve accepts puts',
-    patches: [['service/background/early-compaction', '!addsData(decodeCommand(command))', 'true']],
+    patches: [['service/background/early-compaction', '!addsData(decodeCommand(command), this.#options.machine.clusterVersion)', 'true']],
     tests: KEEPER,
   },
   {

@@ -6,7 +6,7 @@
  * million frames, and can take seconds. So the 1,000 writes start only after it, when their deadlines can be met.
  */
 import { setImmediate } from 'node:timers'
-import { AS_MESSAGE, CHANNEL_PREFIX } from '@balsa/kv/internal'
+import { AS_MESSAGE, CHANNELS_ROOT } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { Fifo } from '@balsa/util/internal'
 import type { AdapterStore } from '../promised-store.js'
@@ -55,7 +55,7 @@ export class Outbox {
 
   publish({ channel, json }: EncodedMessage, options: SendOptions = {}): Promise<void> {
     // This is `channel.publish`, for a message that is already JSON.
-    return this.add(() => this.#store.put(CHANNEL_PREFIX + channel, json, AS_MESSAGE), Buffer.byteLength(json), options)
+    return this.add(() => this.#store.put(CHANNELS_ROOT + channel, json, AS_MESSAGE), Buffer.byteLength(json), options)
   }
 
   /** Rejects with the error of the write, or with OVERLOADED if too many are waiting. */

@@ -12,8 +12,8 @@ import { readAuthChange, writeAuthChange } from './auth-codec.js'
 import { mayJoinBatch } from './command-traits.js'
 import type { BatchCommand, Command, Expected, WriteCommand, WriteStamp } from './command-types.js'
 import { CLIENT_NONCE_BYTES, MAX_BATCH_WRITES, MAX_COMMAND_LEASES, MAX_SERIES_PUTS } from './limits.js'
-import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
-import { hasTtl } from './txn.js'
+import { readRetention, writeRetention } from './retention-setting.js'
+import { readLease, readSigned, readTxn, versionOfTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
 
 export interface CommandKind<Of = Command> {
   readonly number: number
@@ -34,6 +34,7 @@ interface Variants {
   readonly expiringPut: CommandOf<'put'>
   readonly windowIncrement: CommandOf<'increment'>
   readonly restoredEpoch: CommandOf<'epoch'>
+  readonly retentionEpoch: CommandOf<'epoch'>
 }
 
 type CommandOf<Type extends Command['type']> = Command & { readonly type: Type }
@@ -110,7 +111,7 @@ const KINDS: Kinds = {
     number: 8,
     version: 1,
     isStamped: true,
-    versionOf: ({ txn }) => (hasTtl(txn) ? RULE_VERSIONS.keyExpiry : 1),
+    versionOf: ({ txn }) => versionOfTxn(txn),
     write: (writer, { txn }) => writeTxn(writer, txn),
     read: (reader, stamp) => ({ type: 'txn', stamp, txn: readTxn(reader) }),
   },
@@ -347,6 +348,13 @@ const KINDS: Kinds = {
     },
     read: (reader) => ({ ...readEpoch(reader), clockRevision: reader.varint('clockRevision') }),
   },
+  retentionEpoch: {
+    number: 33,
+    version: RULE_VERSIONS.recordedRetention,
+    isStamped: false,
+    write: writeRetentionEpoch,
+    read: readRetentionEpoch,
+  },
 }
 
 function readLeases<Item>(reader: ByteReader, readItem: () => Item): Item[] {
@@ -357,6 +365,7 @@ function readLeases<Item>(reader: ByteReader, readItem: () => Item): Item[] {
 
 export function kindOf(command: Command): CommandKind {
   if (command.type === 'put') return command.ttlMs === undefined ? KINDS.put : KINDS.expiringPut
+  if (command.type === 'epoch' && (command.retention !== undefined || command.isLimitSet === true)) return KINDS.retentionEpoch
   if (command.type === 'epoch') return command.clockRevision === undefined ? KINDS.epoch : KINDS.restoredEpoch
   return command.type === 'increment' && command.isWindow === true ? KINDS.windowIncrement : KINDS[command.type]
 }
@@ -385,6 +394,33 @@ function readEpoch(reader: ByteReader): CommandOf<'epoch'> {
     id: reader.varint('id'),
     maxHistoryBytes: reader.varint('maxHistoryBytes'),
     restarted: reader.boolean('restarted'),
+  }
+}
+
+const EpochFlag = { isLimitSet: 1, retention: 2, clockRevision: 4 } as const
+
+/** `epoch | u8 flags | [retention] | [varint clockRevision]` */
+function writeRetentionEpoch(writer: ByteWriter, command: CommandOf<'epoch'>): void {
+  const { isLimitSet = false, retention, clockRevision } = command
+  writeEpoch(writer, command)
+  writer.u8(
+    (isLimitSet ? EpochFlag.isLimitSet : 0) |
+      (retention === undefined ? 0 : EpochFlag.retention) |
+      (clockRevision === undefined ? 0 : EpochFlag.clockRevision),
+  )
+  if (retention !== undefined) writeRetention(writer, retention)
+  if (clockRevision !== undefined) writer.varint(clockRevision)
+}
+
+function readRetentionEpoch(reader: ByteReader): CommandOf<'epoch'> {
+  const epoch = readEpoch(reader)
+  const flags = reader.u8('flags')
+  if (flags >= 2 * EpochFlag.clockRevision || (flags & ~EpochFlag.clockRevision) === 0) reader.fail('flags', `${flags} is not valid`)
+  return {
+    ...epoch,
+    ...((flags & EpochFlag.isLimitSet) !== 0 && { isLimitSet: true }),
+    ...((flags & EpochFlag.retention) !== 0 && { retention: readRetention(reader) }),
+    ...((flags & EpochFlag.clockRevision) !== 0 && { clockRevision: reader.varint('clockRevision') }),
   }
 }
 

@@ -1,5 +1,5 @@
 /** What the store must know about each type of command. A new command does not compile until it has its row. */
-import { hasRule, LATEST_VERSION } from '@balsa/raft/internal'
+import { hasRule } from '@balsa/raft/internal'
 import { bytesEqual } from '../backend/byte-string.js'
 import type { Command, WriteCommand } from './command-types.js'
 import type { Compare, PutOperation, Txn, TxnOperation } from './txn.js'
@@ -55,22 +55,22 @@ const OPERATION_ADDS_DATA: Readonly<Record<Exclude<TxnOperation['type'], 'txn'>,
 
 /** Whether a full store refuses the operation at this cluster version. */
 export const operationAddsData = (operation: Exclude<TxnOperation, { readonly type: 'txn' }>, version: number): boolean =>
-  OPERATION_ADDS_DATA[operation.type] && !(operation.type === 'put' && hasRule(version, 'workerWrites') && isWorkerPut(operation))
+  OPERATION_ADDS_DATA[operation.type] && !(operation.type === 'put' && isWorkerPut(operation, version))
 
 /** Whether a full store refuses the command at this cluster version. For a transaction, the operations decide instead. */
 export const commandAddsData = (command: Command, version: number): boolean =>
   COMMAND_TRAITS[command.type].addsData &&
   !(command.type === 'leaseGrant' && hasRule(version, 'workerWrites') && isWorkerLease(command.lease))
 
-const mayAdd = ({ success, failure }: Txn): boolean =>
+const mayAdd = ({ success, failure }: Txn, version: number): boolean =>
   [...success, ...failure].some((operation) =>
-    operation.type === 'txn' ? mayAdd(operation.txn) : operationAddsData(operation, LATEST_VERSION),
+    operation.type === 'txn' ? mayAdd(operation.txn, version) : operationAddsData(operation, version),
   )
 
-/** Whether a full disk refuses a command. For a transaction, either branch counts. */
-export function addsData(command: Command): boolean {
-  if (command.type === 'batch') return command.writes.some(addsData)
-  return command.type === 'txn' ? mayAdd(command.txn) : commandAddsData(command, LATEST_VERSION)
+/** Whether a full disk refuses a command at this cluster version. For a transaction, either branch counts. */
+export function addsData(command: Command, version: number): boolean {
+  if (command.type === 'batch') return command.writes.some((write) => addsData(write, version))
+  return command.type === 'txn' ? mayAdd(command.txn, version) : commandAddsData(command, version)
 }
 
 /** Whether a batch can hold the command. Such a write concerns one key, and has a small result. */
@@ -78,14 +78,14 @@ export const mayJoinBatch = (command: Command): command is WriteCommand => soleK
 
 /**
  * Returns the key of a put, an increment or a delete, and null for most other commands. A transaction counts as a put if that is its only
- * operation, names no lease, and has at most one condition, on the key's metadata. A touch and the save of a session have this form.
+ * operation, names no lease, is no worker's, and has at most one condition, on the key's metadata. A touch has this form.
  */
 export function soleKeyOf(command: Command): Uint8Array | null {
   if (command.type === 'put' || command.type === 'increment' || command.type === 'delete') return command.key
   if (command.type !== 'txn') return null
   const { compares, success, failure } = command.txn
   const put = compares.length <= 1 && success.length === 1 && failure.length === 0 ? success[0] : undefined
-  if (put?.type !== 'put' || put.previous || (put.lease ?? 0n) !== 0n) return null
+  if (put?.type !== 'put' || put.previous || (put.lease ?? 0n) !== 0n || put.queueBytes !== undefined) return null
   const isOnKey = ({ key, rangeEnd, target }: Compare): boolean => target !== 'value' && rangeEnd.length === 0 && bytesEqual(key, put.key)
   return compares.every(isOnKey) ? put.key : null
 }

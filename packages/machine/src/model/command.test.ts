@@ -56,6 +56,12 @@ const AUTH_FIELDS: FieldsOf<AuthChange> = {
 }
 const authChanges = Object.entries(AUTH_FIELDS).map(([type, fields]) => fields.map((one) => ({ type, ...one }) as AuthChange))
 
+const retention = fc.oneof(
+  fc.record({ mode: fc.constant('default') }),
+  fc.record({ mode: fc.constant('periodic'), retentionMs: natural }),
+  fc.record({ mode: fc.constant('revision'), retention: natural }),
+)
+
 const txnPut = fc.record(
   { type: fc.constant('put'), key, value, lease: fc.constant(0n), previous: fc.boolean(), ttlMs: positive },
   { requiredKeys: ['type', 'key', 'value', 'lease', 'previous'] },
@@ -105,7 +111,15 @@ const FIELDS: FieldsOf<Command> = {
   alarm: fc.record({ raise: fc.boolean(), alarm: fc.record({ kind: fc.constantFrom('noSpace', 'corrupt', 'full'), member: lease }) }),
   auth: fc.record({ change: fc.oneof(...authChanges) }),
   epoch: fc.record(
-    { clusterVersion: natural, id: natural, maxHistoryBytes: natural, restarted: fc.boolean(), clockRevision: natural },
+    {
+      clusterVersion: natural,
+      id: natural,
+      maxHistoryBytes: natural,
+      restarted: fc.boolean(),
+      clockRevision: natural,
+      isLimitSet: fc.constant(true),
+      retention,
+    },
     { requiredKeys: ['clusterVersion', 'id', 'maxHistoryBytes', 'restarted'] },
   ),
   clock: fc.record({ term: natural, wallMs: natural }),

@@ -7,21 +7,32 @@
  *       range      bytes key | bytes rangeEnd | u8 flags | u8 sort target | varint limit | varint revision | 4 x varint bounds
  *       put        bytes key | u8 flags (1 value, 2 lease, 4 previous) | [bytes value] | [8 bytes lease]
  *       expiring   as put | varint ttlMs. A kind of its own, because older members ignore unknown flags
+ *       worker's   as put | varint queueBytes
  *       append     bytes key | bytes value
  *       delete     bytes key | bytes rangeEnd | u8 previous
+ *       view's     as delete | varint viewBytes
  *       txn        transaction
  *     outcome      u8 succeeded | u16 responses, each: u8 kind | body
  *     signed       u8 negative | varint magnitude
  */
 import { BalsaError } from '@balsa/raft'
+import { RULE_VERSIONS } from '@balsa/raft/internal'
 import { type ByteReader, type ByteWriter, type CodeIn, everyOf } from '@balsa/util/internal'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { LARGE_TXN_OPERATIONS, MAX_TXN_DEPTH } from './limits.js'
-import { type Compare, COMPARE_RESULTS, type OperationOutcome, type Txn, type TxnOperation, type TxnOutcome } from './txn.js'
+import {
+  type Compare,
+  COMPARE_RESULTS,
+  type DeleteOperation,
+  type OperationOutcome,
+  type Txn,
+  type TxnOperation,
+  type TxnOutcome,
+} from './txn.js'
 import { type RangeRequest, type RangeResult, SORT_TARGETS } from './key-range.js'
 import type { KeyEntry, KeyRecord } from './key-record.js'
 
-const Operation = { range: 1, put: 2, append: 3, delete: 4, txn: 5, expiring: 6 } as const
+const Operation = { range: 1, put: 2, append: 3, delete: 4, txn: 5, expiring: 6, workerPut: 7, viewDelete: 8 } as const
 const TARGETS = everyOf<Compare['target']>()(['version', 'createRevision', 'modRevision', 'lease', 'value'])
 const TWO_32 = 0x1_0000_0000n
 
@@ -112,8 +123,31 @@ function oneOf<Value>(reader: ByteReader, values: readonly Value[], field: strin
   return values[number] ?? unknownValue(field, number)
 }
 
+function codeOf(operation: TxnOperation): CodeIn<typeof Operation> {
+  if (operation.type === 'put' && operation.ttlMs !== undefined) return Operation.expiring
+  if (operation.type === 'put' && operation.queueBytes !== undefined) return Operation.workerPut
+  return operation.type === 'delete' && operation.viewBytes !== undefined ? Operation.viewDelete : Operation[operation.type]
+}
+
+const FIRST_VERSIONS: Readonly<Record<CodeIn<typeof Operation>, number>> = {
+  [Operation.range]: 1,
+  [Operation.put]: 1,
+  [Operation.append]: 1,
+  [Operation.delete]: 1,
+  [Operation.txn]: 1,
+  [Operation.expiring]: RULE_VERSIONS.keyExpiry,
+  [Operation.workerPut]: RULE_VERSIONS.markedWorkerPuts,
+  [Operation.viewDelete]: RULE_VERSIONS.viewDeletes,
+}
+
+/** The lowest cluster version that has all operations of the transaction. */
+export const versionOfTxn = ({ success, failure }: Txn): number => failure.reduce(raiseVersion, success.reduce(raiseVersion, 1))
+
+const raiseVersion = (version: number, operation: TxnOperation): number =>
+  Math.max(version, operation.type === 'txn' ? versionOfTxn(operation.txn) : FIRST_VERSIONS[codeOf(operation)])
+
 function writeOperation(writer: ByteWriter, operation: TxnOperation): void {
-  writer.u8(operation.type === 'put' && operation.ttlMs !== undefined ? Operation.expiring : Operation[operation.type])
+  writer.u8(codeOf(operation))
   switch (operation.type) {
     case 'range':
       return writeRangeRequest(writer, operation.request)
@@ -127,6 +161,7 @@ function writeOperation(writer: ByteWriter, operation: TxnOperation): void {
       if (operation.value !== null) writer.bytes(operation.value)
       if (operation.lease !== null) writeLease(writer, operation.lease)
       if (operation.ttlMs !== undefined) writer.varint(operation.ttlMs)
+      else if (operation.queueBytes !== undefined) writer.varint(operation.queueBytes)
       return
     case 'append':
       writer.bytes(operation.key)
@@ -134,7 +169,9 @@ function writeOperation(writer: ByteWriter, operation: TxnOperation): void {
     case 'delete':
       writer.bytes(operation.key)
       writer.bytes(operation.rangeEnd)
-      return writer.boolean(operation.previous)
+      writer.boolean(operation.previous)
+      if (operation.viewBytes !== undefined) writer.varint(operation.viewBytes)
+      return
     case 'txn':
       return writeTxn(writer, operation.txn)
   }
@@ -146,6 +183,7 @@ function readOperation(reader: ByteReader, depth: number): TxnOperation {
     case Operation.range:
       return { type: 'range', request: readRangeRequest(reader) }
     case Operation.expiring:
+    case Operation.workerPut:
     case Operation.put: {
       const key = reader.bytes('key')
       const flags = reader.u8('flags')
@@ -153,18 +191,28 @@ function readOperation(reader: ByteReader, depth: number): TxnOperation {
       const lease = (flags & PutFlag.lease) === 0 ? null : readLease(reader)
       const previous = (flags & PutFlag.previous) !== 0
       if (kind === Operation.put) return { type: 'put', key, value, lease, previous }
+      if (kind === Operation.workerPut) return { type: 'put', key, value, lease, previous, queueBytes: reader.varint('queueBytes') }
       return { type: 'put', key, value, lease, previous, ttlMs: reader.varint('ttlMs') }
     }
     case Operation.append:
       return { type: 'append', key: reader.bytes('key'), value: reader.bytes('value') }
     case Operation.delete:
-      return { type: 'delete', key: reader.bytes('key'), rangeEnd: reader.bytes('rangeEnd'), previous: reader.boolean('previous') }
+      return readDelete(reader)
+    case Operation.viewDelete:
+      return { ...readDelete(reader), viewBytes: reader.varint('viewBytes') }
     case Operation.txn:
       return { type: 'txn', txn: readTxnAt(reader, depth + 1) }
     default:
       return unknownValue('transaction operation', kind satisfies never)
   }
 }
+
+const readDelete = (reader: ByteReader): DeleteOperation => ({
+  type: 'delete',
+  key: reader.bytes('key'),
+  rangeEnd: reader.bytes('rangeEnd'),
+  previous: reader.boolean('previous'),
+})
 
 export function writeRangeRequest(writer: ByteWriter, request: RangeRequest): void {
   writer.bytes(request.key)

@@ -37,6 +37,8 @@ export interface PutOperation {
   readonly lease: bigint | null
   /** If set, the key expires after this TTL, through a lease of its own. `lease` must then be 0n. */
   readonly ttlMs?: number
+  /** Marks a worker's put, which a full store accepts (worker-writes.ts): the length of its queue's prefix. Ignored with `ttlMs`. */
+  readonly queueBytes?: number
   /** Return the previous version. */
   readonly previous: boolean
 }
@@ -50,6 +52,11 @@ export interface AppendOperation {
 export interface DeleteOperation extends KeyRange {
   readonly type: 'delete'
   readonly previous: boolean
+  /**
+   * Marks the delete of a JSON view, which spares Balsa's own keys (own-keys.ts): the length of the view's namespace. No range operation
+   * may follow it, because the size of that response could not be planned.
+   */
+  readonly viewBytes?: number
 }
 
 export type TxnOperation =

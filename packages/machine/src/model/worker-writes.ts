@@ -1,14 +1,15 @@
 /**
  * The writes with which a queue's worker registers, and claims and releases jobs. A full store accepts them as it accepts deletes, because
- * workers free its space, and without claims two of them would run the same job. This file bounds their size, and mvcc/worker-room.ts
- * their number. kv/libraries/jobs/layout.ts describes the keys.
+ * workers free its space, and without claims two of them would run the same job. Such a put is marked with `queueBytes`, and a lease by
+ * its id. This file bounds their size, and mvcc/worker-room.ts their number. kv/libraries/jobs/layout.ts describes the keys.
  */
 import type { Random } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { drawMarkedLease, hasMark } from './lease-ids.js'
+import { unmarkedQueueBytes } from './legacy/worker-keys.js'
 import type { PutOperation } from './txn.js'
 
-const WORKER_KEY = /_jobs\/1\/[^/]+\/(?=(todo|working|line|worker|session\/worker)\/)/
 export const WORKER_LEASE_MARK = 0x2ba16n
 
 /** Fits the longest error that a worker records, even if JSON escapes every character. */
@@ -22,21 +23,36 @@ export interface WorkerKey {
   readonly name: ByteString
 }
 
-/** Returns null for a key that workers do not write. */
-export function workerKeyOf(bytes: Uint8Array): WorkerKey | null {
+const FOLDERS = [
+  ['todo/', 'token'],
+  ['working/', 'token'],
+  ['line/', 'line'],
+  ['worker/', 'registration'],
+  ['session/worker/', 'registration'],
+] as const
+
+/** `queueBytes` is the length of the queue's prefix. Returns null without one, and for a key that workers do not write. */
+export function workerKeyOf(bytes: Uint8Array, queueBytes: number | undefined): WorkerKey | null {
+  if (queueBytes === undefined) return null
   const key = keyToString(bytes)
-  const match = WORKER_KEY.exec(key)
-  if (match === null) return null
-  const [queue, folder] = [key.slice(0, match.index + match[0].length), match[1]]
-  if (folder === 'todo' || folder === 'working') return { kind: 'token', name: queue + key.slice(key.lastIndexOf('/') + 1) }
-  return { kind: folder === 'line' ? 'line' : 'registration', name: queue + key.slice(`${queue}${folder}/`.length) }
+  const found = FOLDERS.find(([folder]) => key.startsWith(folder, queueBytes))
+  if (found === undefined) return null
+  const [folder, kind] = found
+  const nameAt = kind === 'token' ? key.lastIndexOf('/') + 1 : queueBytes + folder.length
+  return { kind, name: key.slice(0, queueBytes) + key.slice(nameAt) }
 }
 
-/** Whether the put has the key and the size of a worker's. */
-export function isWorkerPut({ key, value, ttlMs }: PutOperation): boolean {
-  const kind = workerKeyOf(key)?.kind
-  if (kind === undefined || value === null || ttlMs !== undefined) return false
-  return value.length <= (kind === 'token' ? MAX_TOKEN_BYTES : MAX_OTHER_BYTES)
+/** Returns null unless the put is a worker's at this cluster version. */
+export function workerKeyIn({ key, queueBytes }: PutOperation, version: number): WorkerKey | null {
+  if (hasRule(version, 'markedWorkerPuts')) return workerKeyOf(key, queueBytes)
+  return hasRule(version, 'workerWrites') ? workerKeyOf(key, unmarkedQueueBytes(key)) : null
+}
+
+/** Whether the put is a worker's, and has the size of one. */
+export function isWorkerPut(put: PutOperation, version: number): boolean {
+  const kind = workerKeyIn(put, version)?.kind
+  if (kind === undefined || put.value === null || put.ttlMs !== undefined) return false
+  return put.value.length <= (kind === 'token' ? MAX_TOKEN_BYTES : MAX_OTHER_BYTES)
 }
 
 export const drawWorkerLease = (random: Random): bigint => drawMarkedLease(WORKER_LEASE_MARK, random)

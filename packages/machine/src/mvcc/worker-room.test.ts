@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { keyFromString } from '../backend/byte-string.js'
 import { epoch, machineAfter } from '../machine/driven-machine.test-support.js'
 import type { Command } from '../model/command.js'
-import { addsData } from '../model/command-traits.js'
+import { addsData, mayJoinBatch } from '../model/command-traits.js'
 import type { PutOperation, TxnOperation } from '../model/txn.js'
 import { drawWorkerLease, MAX_TOKEN_BYTES } from '../model/worker-writes.js'
 import { MAX_REGISTRATION_KEYS, MAX_WORKER_LEASES } from './worker-room.js'
@@ -15,35 +15,46 @@ const put = (path: string, more: Partial<PutOperation> = {}): TxnOperation => ({
   value: new Uint8Array(2),
   lease: 0n,
   previous: false,
+  queueBytes: keyOf(path).length - path.length + path.indexOf('/') + 1,
   ...more,
 })
 const remove = (path: string): TxnOperation => ({ type: 'delete', key: keyOf(path), rangeEnd: new Uint8Array(0), previous: false })
 const txn = (...success: TxnOperation[]): Command => ({ type: 'txn', stamp: null, txn: { compares: [], success, failure: [] } })
+/** The command as a client sends it to a cluster of this version. */
+function atVersion(command: Command, version: number): Command {
+  if (command.type !== 'txn' || version >= 9) return command
+  return txn(...command.txn.success.map((operation) => ({ ...operation, queueBytes: undefined }) as unknown as TxnOperation))
+}
 const grant = (lease: bigint): Command => ({ type: 'leaseGrant', stamp: null, lease, ttlMs: 1000 })
 const lease = drawWorkerLease(new SeededRandom(1))
 const WAITING = 'mail/todo/now/1/7'
 
 /** Returns a function that runs a command in a full store with one waiting token. */
-function fullStore(clusterVersion = 8): (command: Command) => string {
-  const machine = machineAfter(epoch(1, { clusterVersion }), txn(put(WAITING)), grant(5n), txn(put('mail/worker/old', { lease: 5n })), {
-    type: 'space',
-    full: true,
-  })
+function fullStoreAt(clusterVersion: number): (command: Command) => string {
+  const commands: Command[] = [txn(put(WAITING)), grant(5n), txn(put('mail/worker/old', { lease: 5n })), { type: 'space', full: true }]
+  const machine = machineAfter(epoch(1, { clusterVersion }), ...commands.map((command) => atVersion(command, 8)))
   return (command) => {
-    const result = machine.run(command)
+    const result = machine.run(atVersion(command, clusterVersion))
     return result.type === 'refused' ? result.code : 'accepted'
   }
 }
 
-describe('a full store', () => {
-  it.each([
-    { version: 7, answer: 'NO_SPACE' },
-    { version: 8, answer: 'accepted' },
-  ])("of version $version answers a worker's lease and claim with $answer", ({ version, answer }) => {
-    const run = fullStore(version)
-    expect(run(grant(lease))).toBe(answer)
-    expect(run(txn(remove(WAITING), put('mail/working/7')))).toBe(answer)
-  })
+it.each([
+  { version: 7, answer: 'NO_SPACE' },
+  { version: 8, answer: 'accepted' },
+  { version: 9, answer: 'accepted' },
+])("a full store of version $version answers a worker's lease and claim with $answer", ({ version, answer }) => {
+  const run = fullStoreAt(version)
+  expect(run(grant(lease))).toBe(answer)
+  expect(run(txn(remove(WAITING), put('mail/working/7')))).toBe(answer)
+})
+
+it('a full store of version 9 does not take a put for a claim because of its key', () => {
+  expect(fullStoreAt(9)(atVersion(txn(remove(WAITING), put('mail/working/7')), 8))).toBe('NO_SPACE')
+})
+
+describe.each([8, 9])('a full store of version %i', (version) => {
+  const fullStore = () => fullStoreAt(version)
 
   it('lets a worker register, hear of a cancellation, and claim, update and requeue a token', () => {
     const run = fullStore()
@@ -84,7 +95,7 @@ describe('a full store', () => {
 
   it("limits the number of workers' leases", () => {
     const last = lease + BigInt(MAX_WORKER_LEASES - 1)
-    const machine = machineAfter(epoch(1, { clusterVersion: 8 }))
+    const machine = machineAfter(epoch(1, { clusterVersion: version }))
     for (let id = lease; id < last; id++) machine.run(grant(id))
     machine.run({ type: 'space', full: true })
     expect(machine.run(grant(last)).type).toBe('leaseGranted')
@@ -101,7 +112,12 @@ describe('a full store', () => {
   })
 })
 
-it("a full disk refuses a large value under a worker's key", () => {
-  expect(addsData(txn(put(WAITING)))).toBe(false)
-  expect(addsData(txn(put(WAITING, { value: new Uint8Array(MAX_TOKEN_BYTES + 1) })))).toBe(true)
+it.each([8, 9])("a full disk at version %i refuses a large value under a worker's key", (version) => {
+  const isRefused = (command: Command): boolean => addsData(atVersion(command, version), version)
+  expect(isRefused(txn(put(WAITING)))).toBe(false)
+  expect(isRefused(txn(put(WAITING, { value: new Uint8Array(MAX_TOKEN_BYTES + 1) })))).toBe(true)
+})
+
+it("keeps a worker's put out of a batch, which members of version 8 would then be unable to decode", () => {
+  expect(mayJoinBatch(txn(put(WAITING)))).toBe(false)
 })

@@ -14,6 +14,7 @@ import type {
   WatchRequest,
 } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
+import { OLDEST_SERVED_VERSION } from '@balsa/raft/internal'
 import type { READ_AT_ONCE } from '@balsa/raft/internal'
 
 /** A request to the cluster. Retries reuse the same object. */
@@ -110,3 +111,6 @@ export interface StoreBackend {
   listen?(listener: BackendListener): void
   close(): Promise<void>
 }
+
+/** The cluster's version, or the oldest that it can have. */
+export const versionOf = (backend: Pick<StoreBackend, 'clusterVersion'>): number => backend.clusterVersion ?? OLDEST_SERVED_VERSION

@@ -36,6 +36,7 @@ import {
 } from '../store-types.js'
 import { checkCall, checkOperation, checkTransaction } from './call-options.js'
 import { invalid, isSingle, toBytes, toKey, toKeyRange, toLease, toNumber, toRangeRequest } from './selection.js'
+import { queueBytesOf } from './worker-put.js'
 
 const OPERATORS: ReadonlyMap<string, CompareResult> = new Map([
   ['=', 'equal'],
@@ -45,14 +46,14 @@ const OPERATORS: ReadonlyMap<string, CompareResult> = new Map([
 ])
 const EMPTY = new Uint8Array(0)
 
-/** Converts a transaction to the model's form. Throws INVALID if it is malformed. */
-export function toTxn(transaction: Transaction): Txn {
+/** Converts a transaction to the model's form. `marksWorkerPuts` needs cluster version 9. Throws INVALID if it is malformed. */
+export function toTxn(transaction: Transaction, marksWorkerPuts = false): Txn {
   checkTransaction(transaction)
   const { compare = [], success = [], failure = [] } = transaction
   return {
     compares: listed('compare', compare).map(toCompare),
-    success: listed('success', success).map(toOperation),
-    failure: listed('failure', failure).map(toOperation),
+    success: listed('success', success).map((operation) => toOperation(operation, marksWorkerPuts)),
+    failure: listed('failure', failure).map((operation) => toOperation(operation, marksWorkerPuts)),
   }
 }
 
@@ -82,12 +83,13 @@ function toCompare(condition: Condition): Compare {
   return { key, rangeEnd, result, target, operand: toNumber(operand as number, target) }
 }
 
-function toOperation(operation: Operation): TxnOperation {
+function toOperation(operation: Operation, marksWorkerPuts: boolean): TxnOperation {
   checkOperation(operation)
   switch (operation.type) {
     case 'range':
       return { type: 'range', request: toRangeRequest(operation.key, operation, true) }
-    case 'put':
+    case 'put': {
+      const queueBytes = marksWorkerPuts ? queueBytesOf(operation) : undefined
       return {
         type: 'put',
         key: toKey(operation.key),
@@ -95,7 +97,9 @@ function toOperation(operation: Operation): TxnOperation {
         lease: operation.lease === 'keep' ? null : toLease(operation.lease ?? 0n),
         previous: operation.previous ?? false,
         ...(operation.ttlMs === undefined ? {} : { ttlMs: toNumber(operation.ttlMs, 'ttlMs', 1) }),
+        ...(queueBytes === undefined ? {} : { queueBytes }),
       }
+    }
     case 'append':
       return { type: 'append', key: toKey(operation.key), value: toBytes(operation.value, 'value') }
     case 'delete': {
@@ -104,7 +108,7 @@ function toOperation(operation: Operation): TxnOperation {
     }
     case 'transaction': {
       const { type: _, ...transaction } = operation
-      return { type: 'txn', txn: toTxn(transaction) }
+      return { type: 'txn', txn: toTxn(transaction, marksWorkerPuts) }
     }
     default:
       throw invalid(

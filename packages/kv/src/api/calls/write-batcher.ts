@@ -9,27 +9,15 @@
  * Only the attempt is shared. Each write keeps its sequence number, so its call has its own result, deadline and signal, and can be retried
  * alone.
  */
-import { addsData, encodeCommand, MAX_BATCH_WRITES, mayJoinBatch, payloadBytes, refusalError } from '@balsa/machine/internal'
+import { addsData, encodeCommand, MAX_BATCH_WRITES, mayJoinBatch, refusalError } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
-import type { Attempt, AttemptHandlers, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
+import { type Attempt, type AttemptHandlers, type StoreAnswer, type StoreBackend, type StoreRequest, versionOf } from './backend.js'
 import type { CallEnvironment, Sender } from './call.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft } from './draft.js'
 
 /** The most keys and values in a batch, in bytes, so that it fits the 64 KiB that encoders keep allocated. A larger write is sent alone. */
 const MAX_BATCH_BYTES = 60 * 1024
-
-/** The most bytes of messages in one put. Each message counts with the key, as its event does. */
-export const MAX_PACK_BYTES = 16 * 1024
-
-/** A put in a batch that further messages have joined (message-packs.ts). */
-export interface Pack {
-  /** Gives the put its final value. Called once, before the batch is sent. */
-  seal(): void
-}
-
-/** Told of a batch's size in bytes when the cluster has accepted it, and of 0 when it was too large. */
-type OnSize = (bytes: number) => void
 
 /** A write's place in a batch. It makes the write's first attempt. */
 export interface BatchPlace extends Sender {
@@ -43,8 +31,6 @@ export class WriteBatcher {
   #open: Batch | null = null
   /** Whether this iteration has had its first write. */
   #isGathering = false
-  /** A member's size limit can be set low, and a refused pack cannot be taken apart. So no pack is larger than an accepted batch. */
-  #maxPackBytes = 0
 
   constructor(environment: CallEnvironment) {
     this.#environment = environment
@@ -63,13 +49,8 @@ export class WriteBatcher {
     }
     const isAlone = sequence === session.firstUnanswered
     if (isAlone) return null
-    this.#open ??= new Batch(backend, session, sequence, this.#onSize)
+    this.#open ??= new Batch(backend, session, sequence)
     return this.#open.add(draft, bytes)
-  }
-
-  /** Lets a put of `bytes` grow by `moreBytes`. Returns false unless it is the last write of the open batch, and there is room. */
-  extend(put: Draft, pack: Pack, bytes: number, moreBytes: number): boolean {
-    return bytes + moreBytes <= this.#maxPackBytes && this.#open?.extend(put, pack, moreBytes) === true
   }
 
   /** Sends the writes that have been gathered. Call it before sending a later write. */
@@ -77,10 +58,6 @@ export class WriteBatcher {
     const open = this.#open
     this.#open = null
     open?.send()
-  }
-
-  readonly #onSize: OnSize = (bytes) => {
-    this.#maxPackBytes = bytes === 0 ? 0 : Math.max(this.#maxPackBytes, Math.min(bytes, MAX_PACK_BYTES))
   }
 
   readonly #endIteration = (): void => {
@@ -94,14 +71,13 @@ class Batch {
   readonly #session: ClientSession
   readonly #sequence: number
   readonly #writes: Draft[] = []
-  readonly #packs: Pack[] = []
   readonly #attempt: SharedAttempt
   #bytes = 0
 
-  constructor(backend: StoreBackend, session: ClientSession, sequence: number, onSize: OnSize) {
+  constructor(backend: StoreBackend, session: ClientSession, sequence: number) {
     this.#session = session
     this.#sequence = sequence
-    this.#attempt = new SharedAttempt(backend, this.#writes, null, onSize)
+    this.#attempt = new SharedAttempt(backend, this.#writes, null)
   }
 
   accepts(bytes: number, session: ClientSession, sequence: number): boolean {
@@ -115,16 +91,7 @@ class Batch {
     return new Part(this.#attempt, this.#writes.push(draft) - 1)
   }
 
-  extend(put: Draft, pack: Pack, bytes: number): boolean {
-    const isLast = this.#writes.at(-1) === put && this.#attempt.pending === this.#writes.length
-    if (!isLast || this.#bytes + bytes > MAX_BATCH_BYTES) return false
-    if (this.#packs.at(-1) !== pack) this.#packs.push(pack)
-    this.#bytes += bytes
-    return true
-  }
-
   send(): void {
-    for (const pack of this.#packs) pack.seal()
     const writes = this.#writes
     writes.length = this.#attempt.endAtGap()
     if (writes.length === 0) return
@@ -169,7 +136,6 @@ class SharedAttempt implements AttemptHandlers {
   pending = 0
   readonly #backend: StoreBackend
   readonly #writes: readonly Draft[]
-  readonly #onSize: OnSize
   /** The handlers of those writes, by their position in the batch. */
   readonly #handlers: (AttemptHandlers | undefined)[] = []
   /** Null until the batch is complete. */
@@ -179,8 +145,7 @@ class SharedAttempt implements AttemptHandlers {
   /** Whether it has ended with an unknown outcome. Only then may it be repeated: none of its writes can have been told of a refusal. */
   #isInDoubt = false
 
-  constructor(backend: StoreBackend, writes: readonly Draft[], request: StoreRequest | null, onSize: OnSize) {
-    this.#onSize = onSize
+  constructor(backend: StoreBackend, writes: readonly Draft[], request: StoreRequest | null) {
     this.#backend = backend
     this.#writes = writes
     this.#request = request
@@ -196,7 +161,7 @@ class SharedAttempt implements AttemptHandlers {
   /** Returns the attempt that repeats this one's bytes, or null if there is none to join. */
   next(): SharedAttempt | null {
     if (!this.#isInDoubt || this.#next?.pending === 0) return null
-    this.#next ??= new SharedAttempt(this.#backend, this.#writes, this.#request, this.#onSize)
+    this.#next ??= new SharedAttempt(this.#backend, this.#writes, this.#request)
     return this.#next
   }
 
@@ -220,7 +185,6 @@ class SharedAttempt implements AttemptHandlers {
   onAnswer(answer: StoreAnswer): void {
     const result = answer.type === 'result' ? answer.result : null
     if (result?.type === 'refused') return this.onError(refusalError(result.code), null)
-    if (result?.type === 'series') this.#onSize(this.#writes.reduce((bytes, write) => bytes + payloadBytes(write), 0))
     for (let at = 0; at < this.#handlers.length; at++) {
       const own = result?.type === 'series' ? result.results[at] : undefined
       this.#end(at)?.onAnswer(own === undefined ? answer : { type: 'result', result: own })
@@ -229,10 +193,10 @@ class SharedAttempt implements AttemptHandlers {
 
   onError(error: BalsaError, retryAfterMs: number | null): void {
     this.#isInDoubt = error.family === 'unknown'
-    if (error.code === 'TOO_LARGE') this.#onSize(0)
     for (const [at, write] of this.#writes.entries()) {
       // A batch can be refused for its size, or because another of its writes adds data. The write then learns its outcome from a retry.
-      const mayDiffer = error.code === 'NO_SPACE' ? !addsData(write) : error.family === 'refused' && retryAfterMs === null
+      const mayDiffer =
+        error.code === 'NO_SPACE' ? !addsData(write, versionOf(this.#backend)) : error.family === 'refused' && retryAfterMs === null
       if (mayDiffer) this.#end(at)?.onError(retryAlone(), 0)
       else this.#end(at)?.onError(error, retryAfterMs)
     }

@@ -71,7 +71,10 @@ function effectOfAll(key: ByteString, operations: readonly TxnOperation[]): Effe
 
 function effectOfOperation(key: ByteString, operation: TxnOperation): Effect | null {
   if (operation.type === 'txn') return effectOfTxn(key, operation.txn)
-  if (operation.type === 'delete') return isIn(boundsOf(operation), key) ? () => null : UNCHANGED
+  if (operation.type === 'delete') {
+    if (!isIn(boundsOf(operation), key)) return UNCHANGED
+    return operation.viewBytes === undefined ? () => null : null
+  }
   if (operation.type === 'range' || keyToString(operation.key) !== key) return UNCHANGED
   if (operation.type === 'append') return appending(operation.value)
   const { lease, value } = operation

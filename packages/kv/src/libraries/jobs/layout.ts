@@ -24,13 +24,14 @@
  * Nested conditions see the state before their transaction, so two additions to an idle group in one transaction create two tokens.
  * The one with the lowest name is valid, and workers drop the others.
  *
- * A full store accepts puts of tokens, lines and workers by their keys (machine/model/worker-writes.ts), so those paths must stay.
+ * A full store accepts the marked puts of tokens, lines and workers. It bounds them by their paths (machine/model/worker-writes.ts).
  */
+import { JOBS_ROOT } from '@balsa/machine/internal'
 import { toBytes } from '../../api/calls/selection.js'
+import { asWorkerPut } from '../../api/calls/worker-put.js'
 import type { KeyPrefix } from '../../api/views/key-prefix.js'
 import type { BytesLike, Condition, KeyValue, Operation, OperationResult, Selection } from '../../api/store-types.js'
 
-export const ROOT = '_jobs/1/'
 export const CRON_PREFIX = 'cron:'
 const TIME_DIGITS = 15
 export const MAX_TIME_MS: number = 10 ** TIME_DIGITS - 1
@@ -120,7 +121,7 @@ export class Layout {
   constructor(name: string, namespace: KeyPrefix | null) {
     this.name = name
     this.namespace = namespace
-    this.#root = `${ROOT}${name}/`
+    this.#root = `${JOBS_ROOT}${name}/`
     const bytes = toBytes(this.key(''), 'name')
     this.#rootBytes = bytes.length
     this.id = namespace === null || namespace.join('').length === 0 ? this.#root : bytes.join()
@@ -144,6 +145,11 @@ export class Layout {
 
   put(path: string, value: string): Operation {
     return { type: 'put', key: this.key(path), value }
+  }
+
+  /** Like `put`, for a write with which a worker claims or releases a job, or registers. A full store accepts it. */
+  workerPut(path: string, value: string, lease: bigint | 'keep' = 0n): Operation {
+    return asWorkerPut({ type: 'put', key: this.key(path), value, lease }, this.#rootBytes)
   }
 
   delete(path: string): Operation {
@@ -289,8 +295,8 @@ export const priorityAfter = (id: string, { priority }: JobRecord, nextId: strin
  * listing (null at the end).
  */
 export function queueAt(key: Uint8Array | undefined): { readonly name: string | null; readonly next: string | null } {
-  const [name = '', ...rest] = decoder.decode(key).slice(ROOT.length).split('/')
+  const [name = '', ...rest] = decoder.decode(key).slice(JOBS_ROOT.length).split('/')
   // Another program may have written a key that is not UTF-8. End the listing there, because the decoded name cannot be used to skip it.
   if (key === undefined || name.includes('\ufffd')) return { name: null, next: null }
-  return rest.length > 0 ? { name, next: endOf(`${ROOT}${name}/`) } : { name: null, next: `${ROOT}${name}\0` }
+  return rest.length > 0 ? { name, next: endOf(`${JOBS_ROOT}${name}/`) } : { name: null, next: `${JOBS_ROOT}${name}\0` }
 }

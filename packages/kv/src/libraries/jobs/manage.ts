@@ -1,4 +1,5 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
+import { JOBS_ROOT } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { hasCode } from '../../api/calls/budget.js'
 import { HAS_FALLBACK } from '../../api/calls/option-symbols.js'
@@ -30,7 +31,6 @@ import {
   priorityAfter,
   queueAt,
   recordOf,
-  ROOT,
   type ScheduleState,
   type Token,
   type TokenEntry,
@@ -369,9 +369,9 @@ export async function summarize(
 ): Promise<QueueSummary[]> {
   const keyOf = (path: string): BytesLike => namespace?.join(path) ?? path
   const summaries: QueueSummary[] = []
-  const start = firstName === null ? ROOT : `${ROOT}${firstName}/`
+  const start = firstName === null ? JOBS_ROOT : `${JOBS_ROOT}${firstName}/`
   for (let from: string | null = start; from !== null && summaries.length < limit;) {
-    const first: Operation = { type: 'range', key: { from: keyOf(from), to: keyOf(endOf(ROOT)) }, limit: 1, keysOnly: true }
+    const first: Operation = { type: 'range', key: { from: keyOf(from), to: keyOf(endOf(JOBS_ROOT)) }, limit: 1, keysOnly: true }
     const [entry] = entriesIn((await transact({ success: [first] })).results[0])
     const { name, next } = queueAt(entry && (namespace?.strip(entry.key) ?? entry.key))
     if (name !== null) summaries.push(await new QueueManager(transact, new Layout(name, namespace), wallMs).summary())

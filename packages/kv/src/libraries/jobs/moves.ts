@@ -123,7 +123,7 @@ export const ifHeld = (layout: Layout, held: TokenEntry, operations: readonly Op
   when([layout.unchanged(held.path, held.revision)], operations)
 
 function move(layout: Layout, held: TokenEntry, path: string, token: Token): Operation[] {
-  const put = layout.put(path, JSON.stringify(token))
+  const put = layout.workerPut(path, JSON.stringify(token))
   return path === held.path ? [put] : [layout.delete(held.path), put]
 }
 
@@ -140,7 +140,7 @@ export const parked = (held: TokenEntry, token: Token, nowMs: number, dueMs?: nu
 /** Returns operations that move the token back to the waiting list. It is due at `dueMs`, or else at once. */
 export function park(layout: Layout, held: TokenEntry, token: Token, nowMs: number, dueMs?: number): Operation[] {
   const next = parked(held, token, nowMs, dueMs)
-  return [...move(layout, held, next.path, next.token), layout.put(`line/${held.name}`, placeOf(nowMs, dueMs, token.priority))]
+  return [...move(layout, held, next.path, next.token), layout.workerPut(`line/${held.name}`, placeOf(nowMs, dueMs, token.priority))]
 }
 
 /** Returns an operation that finds the first jobs of a line. The store scans the line's keys for it. */

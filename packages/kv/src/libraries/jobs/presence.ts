@@ -112,8 +112,8 @@ export class Presence {
       this.#leases.add(shared)
       const lease = shared.lease.id
       const puts = (): Operation[] => [
-        { type: 'put', key: layout.key(path), value: this.#options.value(), lease },
-        { type: 'put', ...condition, lease },
+        layout.workerPut(path, this.#options.value(), lease),
+        layout.workerPut(`session/${path}`, number, lease),
       ]
       // The condition keeps a registration that arrives late from replacing a newer one.
       const build = (): Operation => when([{ ...condition, is: '>' }], [], puts())

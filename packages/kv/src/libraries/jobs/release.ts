@@ -33,7 +33,7 @@ export function waitsFor({ path, name, token }: TokenEntry, id: string): boolean
 /** Returns an operation that tells a worker of a cancelled job, unless that worker is gone. */
 export function notify(layout: Layout, worker: string, id: string): Operation {
   const path = `worker/${worker}`
-  return when([layout.unchanged(path, 0)], [], [{ type: 'put', key: layout.key(path), value: id, lease: 'keep' }])
+  return when([layout.unchanged(path, 0)], [], [layout.workerPut(path, id, 'keep')])
 }
 
 /** Returns operations that make a line's waiting token due at once with `priority`, unless it is already. */

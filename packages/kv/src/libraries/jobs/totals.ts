@@ -1,7 +1,7 @@
-import type { RangeAnswer, RangeQuery } from '@balsa/machine/internal'
+import { JOBS_ROOT, type RangeAnswer, type RangeQuery } from '@balsa/machine/internal'
 import { pageOf, rangeQuery } from '../../api/calls/ranges.js'
 import type { KeyValue, RangePage, RangeSelection, Selection } from '../../api/store-types.js'
-import { endOf, Layout, queueAt, ROOT } from './layout.js'
+import { endOf, Layout, queueAt } from './layout.js'
 import { overdueSince } from './oldest.js'
 import type { QueueCounts } from './types.js'
 
@@ -16,8 +16,8 @@ export function jobTotals(query: (query: RangeQuery) => RangeAnswer, wallMs: num
     pageOf(query({ ...rangeQuery(keys, options, false), includesExpired: true }), 0)
   const first = (keys: Selection, keysOnly = true): KeyValue | undefined => range(keys, { limit: 1, keysOnly }).entries[0]
   const totals = { waiting: 0, running: 0, dead: 0, oldestMs: 0 }
-  for (let [from, left]: [string | null, number] = [ROOT, MAX_QUEUES]; from !== null && left > 0; left--) {
-    const { name, next } = queueAt(first({ from, to: endOf(ROOT) })?.key)
+  for (let [from, left]: [string | null, number] = [JOBS_ROOT, MAX_QUEUES]; from !== null && left > 0; left--) {
+    const { name, next } = queueAt(first({ from, to: endOf(JOBS_ROOT) })?.key)
     from = next
     if (name === null) continue
     const layout = new Layout(name, null)

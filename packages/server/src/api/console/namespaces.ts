@@ -6,15 +6,14 @@
  * delays the others by one page.
  */
 import { prefixRange } from '@balsa/kv/internal'
-import { boundsOf, type ByteString, keyFromString, PLAIN_RANGE, type RangeRequest } from '@balsa/machine/internal'
+import { boundsOf, type ByteString, JOBS_ROOT, keyFromString, libraryKeyOf, PLAIN_RANGE, type RangeRequest } from '@balsa/machine/internal'
 import type { Caller, Endpoint } from '../etcd/endpoint.js'
 import type { EtcdMember } from '../etcd/member.js'
 import { resultOf } from '../etcd/range.js'
 import { jsonMethod } from './json-method.js'
 
-const ROOT = '_jobs/1/'
-/** A key of version 1 of a queue's layout. `cron_jobs/1/runs/5` is not one. */
-const QUEUE_KEY = /_jobs\/1\/[^/]+\/(?:(?:job|todo|working|line|worker|session|key|once|pending|dead|schedule)\/|(?:schedule|started)$)/
+/** A namespace can also end in a letter, as in `app_jobs/1/mail/job/7`. Only a queue's folder tells that from `cron_jobs/1/runs/5`. */
+const QUEUE_FOLDER = /^[^/]+\/(?:(?:job|todo|working|line|worker|session|key|once|pending|dead|schedule)\/|(?:schedule|started)$)/
 const MAX_READS = 1000
 const PAGE_KEYS = 100
 const PAGE_BYTES = 64 * 1024
@@ -52,17 +51,19 @@ function readableRanges(member: EtcdMember): Bounds[] {
 }
 
 function namespaceOf(key: ByteString): ByteString | null {
-  const found = QUEUE_KEY.exec(key)
-  return found === null ? null : key.slice(0, found.index)
+  const own = libraryKeyOf(key)
+  if (own !== null) return own.root === JOBS_ROOT ? own.namespace : null
+  const rootAt = key.lastIndexOf(JOBS_ROOT)
+  return rootAt >= 0 && QUEUE_FOLDER.test(key.slice(rootAt + JOBS_ROOT.length)) ? key.slice(0, rootAt) : null
 }
 
 /** Splits the keys after `last` into adjacent ranges. If `last` belongs to a queue, the other queues of its namespace are left out. */
 function restAfter(last: ByteString, to: ByteString | null): Bounds[] {
   const namespace = namespaceOf(last)
-  const from = (namespace === null ? null : under(namespace + ROOT).to) ?? `${last}\0`
+  const from = (namespace === null ? null : under(namespace + JOBS_ROOT).to) ?? `${last}\0`
   if (to !== null && from >= to) return []
   const folders = [...last.matchAll(/[/:]/g)].slice(0, MAX_FOLDER_DEPTH).map(({ index }) => last.slice(0, index + 1))
-  const places = new Set(folders.flatMap((folder) => [folder + ROOT, under(folder).to ?? '']))
+  const places = new Set(folders.flatMap((folder) => [folder + JOBS_ROOT, under(folder).to ?? '']))
   const starts = [from, ...[...places].filter((place) => place > from && (to === null || place < to)).sort()]
   return starts.map((start, at) => ({ from: start, to: starts[at + 1] ?? to }))
 }
@@ -84,7 +85,7 @@ export async function findNamespaces(member: EtcdMember, caller?: Caller, maxRea
     await member.turns.next()
     if (caller?.cancelled) throw caller.cancelled
   }
-  const readable = [...found].sort().filter((namespace) => mayRead(member, under(namespace + ROOT)))
+  const readable = [...found].sort().filter((namespace) => mayRead(member, under(namespace + JOBS_ROOT)))
   return { namespaces: readable.map(keyFromString), isComplete: unvisited.length + begun.length === 0 }
 }
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import type { StoreEvent } from '../model/key-record.js'
-import { packMessages, unpackEvent } from './message-pack.js'
+import type { StoreEvent } from '../../model/key-record.js'
+import { unpackEvent } from './message-pack.js'
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 const textOf = (bytes: Uint8Array | undefined): string | undefined => bytes && new TextDecoder().decode(bytes)
@@ -13,7 +13,7 @@ const putOf = (key: string, value: Uint8Array): StoreEvent => ({
   revision: 9,
 })
 const MESSAGES = ['1', '"é\\n"', '{"a":[]}']
-const PACK = packMessages(MESSAGES.map(bytesOf))
+const PACK = bytesOf(['\0messages', ...MESSAGES].join('\n'))
 
 it.each(['_channels/1/c', 'app_channels/1/c'])('gives each message of a pack at %s the event of a put of its own', (key) => {
   expect(unpackEvent(putOf(key, PACK), false)).toEqual(MESSAGES.map((message) => putOf(key, bytesOf(message))))
@@ -28,8 +28,4 @@ it("leaves deletions, single messages and the application's keys alone", () => {
   expect(unpackEvent({ ...putOf('_channels/1/c', PACK), type: 'delete', record: null }, false)).toBeNull()
   expect(unpackEvent(putOf('_channels/1/c', bytesOf('[1234567,\n2]')), false)).toBeNull()
   expect(unpackEvent(putOf('backup', PACK), false)).toBeNull()
-})
-
-it('makes a pack no larger than the puts of its messages', () => {
-  expect(packMessages([bytesOf('1'), bytesOf('2')]).length).toBeLessThanOrEqual('1'.length + '_channels/1/c2'.length)
 })

@@ -1,4 +1,4 @@
-/** Messages that follow each other on one channel share a put, and otherwise behave as they do alone. */
+/** Messages that are published together share a log entry, and otherwise behave as they do alone. */
 import type { Namespace, Store } from '@balsa/kv'
 import { MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import { describe, expect, it } from 'vitest'
@@ -16,17 +16,11 @@ async function take<Item>(cluster: ServiceCluster, items: AsyncIterator<Item>, c
   return cluster.run(Promise.all(upTo(count).map(async () => (await items.next()).value)))
 }
 
-/** A store packs messages only up to the size of a batch that the cluster has accepted. */
-async function sendBatch(cluster: ServiceCluster, store: Store, bytes = 20_000): Promise<void> {
-  await cluster.run(store.put('k', ''))
-  await cluster.run(Promise.all([store.put('k', ''), store.put('k', ''), store.put('k', 'x'.repeat(bytes))]))
-}
-
-async function setUp(storeOf: (cluster: ServiceCluster) => Store, version = MAX_CLUSTER_VERSION) {
-  const cluster = await ServiceCluster.start([version, version, version])
+async function setUp(storeOf: (cluster: ServiceCluster) => Store) {
+  const cluster = await ServiceCluster.start(Array(3).fill(MAX_CLUSTER_VERSION))
   const store = storeOf(cluster)
   const reader = cluster.storeOn(cluster.withRole('follower'))
-  await sendBatch(cluster, store)
+  await cluster.run(store.put('k', ''))
   const messages = await cluster.run(reader.channel('c').subscribe())
   /** Returns how many puts the calls take. */
   const putsOf = async (calls: () => Promise<unknown>[]): Promise<number> => {
@@ -54,14 +48,15 @@ describe.each([
   { kind: 'client', storeOf: client },
   { kind: 'member', storeOf: member },
 ])('the messages of a $kind', ({ storeOf }) => {
-  it.each([
-    { version: 8, puts: 2 },
-    { version: 7, puts: 100 },
-  ])('take $puts puts at cluster version $version', async ({ version, puts }) => {
-    const { store, putsOf, received } = await setUp(storeOf, version)
-    const sent = upTo(100).map((at) => ({ at, text: 'é\n' }))
-    expect(await putsOf(() => publishAll(store, sent))).toBe(puts)
-    expect(await received()).toEqual(sent)
+  it('each have a revision and a version of their own, and the one before as their previous value', async () => {
+    const { cluster, store } = await setUp(storeOf)
+    const watch = await cluster.run(store.startWatch('_channels/1/c', { previous: true, only: 'puts' }))
+    const { revision } = await cluster.run(store.put('k', ''))
+    await cluster.run(Promise.all(publishAll(store, upTo(100))))
+    const puts = (await take(cluster, watch, 100)).filter((event) => event.type === 'put')
+    expect(puts.map((event) => event.revision)).toEqual(upTo(100).map((at) => revision + 1 + at))
+    expect(puts.map(({ entry }) => entry.version)).toEqual(upTo(100).map((at) => 1 + at))
+    expect(puts.map(({ previous }) => previous?.json())).toEqual([undefined, ...upTo(99)])
   })
 
   it.each([0, 2, 4, 6])('arrive once and in order if the leader stops %i ms after a burst', async (delayMs) => {
@@ -87,8 +82,8 @@ describe.each([
   })
 })
 
-describe('a pack', () => {
-  it('ends at another write, another channel and another namespace', async () => {
+describe('a burst of messages', () => {
+  it('keeps its order with other writes, channels and namespaces', async () => {
     const { cluster, store, putsOf } = await setUp(client)
     const events = await cluster.run(store.startWatch({ from: '\0', to: null }, { only: 'puts' }))
     const app = store.namespace('app/')
@@ -100,7 +95,7 @@ describe('a pack', () => {
       ...publishAll(store, [7]),
       ...publishAll(app, [8, 9]),
     ]
-    expect(await putsOf(calls)).toBe(7)
+    expect(await putsOf(calls)).toBe(10)
     const puts = (await take(cluster, events, 11)).slice(1).map((event) => (event.type === 'put' ? event.entry : null))
     expect(puts.map((entry) => entry?.text())).toEqual(upTo(10).map(String))
     expect(new TextDecoder().decode(puts[9]?.key)).toBe('app/_channels/1/c')
@@ -114,14 +109,7 @@ describe('a pack', () => {
     expect((await take(cluster, events, 5)).map((event) => event.type === 'put' && event.entry.text())).toEqual(upTo(5).map(String))
   })
 
-  it('holds at most 16 KiB', async () => {
-    const { store, putsOf, received } = await setUp(client)
-    const sent = upTo(13).map((at) => String(at).padEnd(4000, 'x'))
-    expect(await putsOf(() => publishAll(store, sent))).toBe(1 + 12 / 4)
-    expect(await received()).toEqual(sent)
-  })
-
-  it('takes no message with a deadline or signal of its own', async () => {
+  it('lets a message with a deadline or signal end alone', async () => {
     const { cluster, store, received } = await setUp(client)
     const aborting = new AbortController()
     const channel = store.channel('c')
@@ -134,9 +122,9 @@ describe('a pack', () => {
   })
 
   it.each([{ maxCalls: 5 }, { maxCallBytes: 5 * '_channels/1/c0'.length }])('counts each message against %o', async (limits) => {
-    const cluster = await ServiceCluster.start([8, 8, 8])
+    const cluster = await ServiceCluster.start(Array(3).fill(MAX_CLUSTER_VERSION))
     const store = cluster.cachingStoreOn(cluster.withRole('leader'), limits)
-    await sendBatch(cluster, store, 60)
+    await cluster.run(store.put('k', ''))
     for (const _round of upTo(2)) {
       const outcomes = await cluster.run(Promise.all(publishAll(store, upTo(7)).map(outcomeOf)))
       expect(outcomes).toEqual(['ok', 'ok', 'ok', 'ok', 'ok', 'OVERLOADED', 'OVERLOADED'])
@@ -149,7 +137,7 @@ describe('a pack', () => {
     const only = await cluster.open(1, [1], MAX_CLUSTER_VERSION)
     await cluster.run(only.service.whenReady())
     const store = cluster.clientOf(only)
-    await sendBatch(cluster, store, 90)
+    await cluster.run(store.put('k', ''))
     const messages = await cluster.run(store.channel('c').subscribe())
     await cluster.run(Promise.all(publishAll(store, upTo(100))))
     expect(await take(cluster, messages, 100)).toEqual(upTo(100))
@@ -174,7 +162,7 @@ describe('a pack', () => {
     expect(await received()).toEqual(upTo(4))
   })
 
-  it('is taken apart for a watch of the history, and beyond the window of a watch', async () => {
+  it('reaches a watch of the history, also beyond the window of a watch', async () => {
     const { cluster, store } = await setUp(client)
     const { revision } = await cluster.run(store.put('k', ''))
     await cluster.run(Promise.all(publishAll(store, upTo(8000))))
