@@ -8,9 +8,6 @@ import type { Io } from './io.js'
 import type { DirectoryAccess } from './options.js'
 import { requireMember } from './stopped-member.js'
 
-/** The application's retention is unknown here, so keep all history. Setting a retention also lifts the limit on its size. */
-const NO_COMPACTION = { autoCompaction: { mode: 'revision', retention: Number.MAX_SAFE_INTEGER } } as const
-
 export async function withDirectory<Result>(
   dataDir: string,
   openTimeoutMs: number,
@@ -21,9 +18,7 @@ export async function withDirectory<Result>(
   await requireSingleNode(dataDir)
   const warn = (message: string): void => io.err(`balsactl: ${escapeControl(message)}\n`)
   const context = { signal: new AbortController().signal, logger: undefined, warn }
-  const link = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs, ...NO_COMPACTION }), context, 'tool', false).catch(
-    withAdvice,
-  )
+  const link = await MemberLink.open(readStoreOptions({ dataDir, openTimeoutMs }), context, 'tool', false).catch(withAdvice)
   if (link === null) {
     const hint = 'Give the store a clientAddress, and pass that as --endpoints.'
     throw new BalsaError('DATA_DIRECTORY', `the file system of ${dataDir} has no sockets`, { hint })

@@ -47,7 +47,7 @@ export const applications = [
     key: 'U7',
     title: 'a read returns an expired key',
     patches: [['machine/machine/store-reads', 'this.#hasExpired(record.lease, timeMs, time)', 'false']],
-    tests: ['packages/service/src/store/read-clock.slow.test.ts'],
+    tests: ['packages/service/src/store/time-gate.slow.test.ts'],
   },
   {
     key: 'U8',

@@ -137,7 +137,7 @@ export const lifecycle = [
   {
     key: 'KC1',
     title: 'a member does not notice that its machine has slept',
-    patches: [['service/store/wall-time-gate', 'const MIN_JUMP_MS = 100;', 'const MIN_JUMP_MS = Infinity;']],
+    patches: [['service/store/wall-time', 'const MIN_JUMP_MS = 100;', 'const MIN_JUMP_MS = Infinity;']],
     swarm: ['clocks'],
   },
   {

@@ -234,7 +234,7 @@ export const reads = [
   {
     key: 'VC6',
     title: 'a single node serves an expired key at once',
-    patches: [['service/store/replica-store', ', time: this.#readClock.now', '']],
+    patches: [['service/store/replica-store', 'gets: query.gets, time }', 'gets: query.gets }']],
     swarm: ['cache'],
   },
   {

@@ -59,15 +59,13 @@ export const storeRules = [
   {
     key: 'O6',
     title: 'a read treats the last log entry’s timestamp as the current time',
-    patches: [['service/store/read-clock', 'read({ startMs, isBehind, onUndecided: abandonRead })', 'read()']],
-    tests: ['packages/service/src/store/read-clock.slow.test.ts'],
+    patches: [['service/store/time-gate', 'return read(time).catch(', 'return read().catch(']],
+    tests: ['packages/service/src/store/time-gate.slow.test.ts'],
   },
   {
     key: 'O6b',
     title: "a read hides keys by its member's clock, without the log",
-    patches: [
-      ['service/store/read-clock', 'startMs, isBehind, onUndecided: abandonRead', 'startMs, isBehind, onUndecided: () => undefined'],
-    ],
+    patches: [['service/store/time-gate', 'this.#isBehind, onUndecided: abandonRead', 'this.#isBehind, onUndecided: () => undefined']],
     swarm: ['store', 'default'],
   },
   {

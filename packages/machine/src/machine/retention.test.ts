@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest'
 import { MAX_CLUSTER_VERSION } from '../model/cluster-version.js'
 import type { Command } from '../model/command.js'
 import { decodeCommand } from '../model/command.js'
+import type { RetentionSetting } from '../model/retention-setting.js'
 import { type AgeSpan, isSpanOver, revisionAt, withSpan } from '../mvcc/revision-ages.js'
 import { DrivenMachine, epoch, put } from './driven-machine.test-support.js'
 import { LeaderDuty } from './leader-duty.js'
-import type { RetentionSetting } from './retention.js'
 
 const [SECOND, MINUTE, DAY] = [1000, 60_000, 86_400_000]
 
@@ -62,7 +62,7 @@ class Node {
       ? { type: 'wallClock', term, offsetMs: wallMs - machine.nowMs }
       : { type: 'clock', term, wallMs }
     machine.run(epoch(term, { clusterVersion: this.#clusterVersion }), ...early, reading)
-    const retention = { autoCompaction: this.#setting, hasAutoCompaction: this.#setting !== null }
+    const retention = { autoCompaction: this.#setting }
     this.#duty = new LeaderDuty({ clock, machine, random: new SeededRandom(1), peerVersions: () => [null], ...retention })
     // The epoch above stands for this command. Without the call, the duty would begin a second one.
     this.#duty.firstCommand({ index: 2 })

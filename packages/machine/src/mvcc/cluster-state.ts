@@ -5,6 +5,7 @@
  *     per epoch, oldest first: varint number | varint id | varint term | varint revision |
  *     from cluster version 6: the age of the revisions (revision-ages.ts) |
  *     from cluster version 8: u8 flags (1 = has a clock, 2 = awaitsClockRevision) | [the clock of expiring keys (key-clock.ts)] |
+ *     from cluster version 9: u8 isLimitSet | the retention (retention-setting.ts) |
  *     after the first `clock` command: varint epoch number | varint downtimeMs | signed offsetMs | signed previousOffsetMs
  */
 import { BalsaError } from '@balsa/raft'
@@ -12,7 +13,9 @@ import { hasRule } from '@balsa/raft/internal'
 import { ByteReader, ByteWriter } from '@balsa/util/internal'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { MIN_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
+import type { EpochCommand } from '../model/command-types.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'
+import { DEFAULT_RETENTION, readRetention, type RetentionSetting, writeRetention } from '../model/retention-setting.js'
 import { type KeyClock, readKeyClock, writeKeyClock } from './key-clock.js'
 import { type DowntimeClock, readDowntimeClock, writeDowntimeClock } from './legacy/downtime-clock.js'
 import { type AgeSpan, readAgeSpans, writeAgeSpans } from './revision-ages.js'
@@ -33,6 +36,10 @@ export interface Epoch {
 export interface ClusterState {
   readonly version: number
   readonly maxHistoryBytes: number
+  /** From cluster version 9: whether a leader was given `maxHistoryBytes`, so that it outlasts a leader that is given none. */
+  readonly isLimitSet?: boolean
+  /** From cluster version 9: the latest retention that a leader was given. */
+  readonly retention?: RetentionSetting
   /** The cluster time at which the whole cluster last restarted. The grace period of leases starts then. */
   readonly restartedAtMs: number | null
   /** The most recent epochs, oldest first. */
@@ -102,6 +109,20 @@ export function withEpoch(cluster: ClusterState, epoch: Omit<Epoch, 'number'>): 
   return { ...cluster, epochs: [...cluster.epochs.slice(1 - MAX_EPOCHS), { number, ...epoch }] }
 }
 
+/** Returns the settings of the history after an epoch command. A setting that the leader was not given stays as it is recorded. */
+export function historySettingsAfter(
+  cluster: ClusterState,
+  command: Pick<EpochCommand, 'maxHistoryBytes' | 'isLimitSet' | 'retention'>,
+  version: number,
+): Pick<ClusterState, 'maxHistoryBytes' | 'isLimitSet' | 'retention'> {
+  const { maxHistoryBytes, retention = cluster.retention ?? DEFAULT_RETENTION } = command
+  if (!hasRule(version, 'recordedRetention')) return { maxHistoryBytes }
+  if (command.isLimitSet === true) return { maxHistoryBytes, isLimitSet: true, retention }
+  if (cluster.isLimitSet === true && command.retention?.mode !== 'default')
+    return { maxHistoryBytes: cluster.maxHistoryBytes, isLimitSet: true, retention }
+  return { maxHistoryBytes: retention.mode === 'default' ? maxHistoryBytes : Number.MAX_SAFE_INTEGER, isLimitSet: false, retention }
+}
+
 /** Tells whether everything that a client has seen is part of the history of a store at `revision`. */
 export function checkHistory({ epochs }: ClusterState, revision: number, seen: HistoryPosition): HistoryVerdict {
   const at = seen.epoch.number - (epochs[0]?.number ?? 1)
@@ -116,6 +137,8 @@ export function checkHistory({ epochs }: ClusterState, revision: number, seen: H
 export function encodeCluster({
   version,
   maxHistoryBytes,
+  isLimitSet = false,
+  retention = DEFAULT_RETENTION,
   restartedAtMs,
   epochs,
   keyClock,
@@ -130,6 +153,10 @@ export function encodeCluster({
   const flags = (keyClock === undefined ? 0 : Flag.hasKeyClock) | (awaitsClockRevision ? Flag.awaitsClockRevision : 0)
   if (hasRule(version, 'wallDeadlines')) writer.u8(flags)
   if (keyClock !== undefined) writeKeyClock(writer, keyClock)
+  if (hasRule(version, 'recordedRetention')) {
+    writer.boolean(isLimitSet)
+    writeRetention(writer, retention)
+  }
   if (oldClock !== undefined) writeDowntimeClock(writer, oldClock)
   return writer.take()
 }
@@ -151,6 +178,7 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
   const flags = hasRule(version, 'wallDeadlines') ? reader.u8('flags') : 0
   if (flags > (Flag.hasKeyClock | Flag.awaitsClockRevision)) reader.fail('flags', `${flags} has an unknown flag`)
   const clock = (flags & Flag.hasKeyClock) === 0 ? {} : { keyClock: readKeyClock(reader) }
+  const settings = hasRule(version, 'recordedRetention') && { isLimitSet: reader.boolean('isLimitSet'), retention: readRetention(reader) }
   const oldClock = reader.remaining > 0 ? { oldClock: readDowntimeClock(reader) } : {}
   reader.end()
   return {
@@ -161,6 +189,7 @@ export function decodeCluster(bytes: Uint8Array): ClusterState {
     ...(ages.length > 0 && { ages }),
     ...((flags & Flag.awaitsClockRevision) !== 0 && { awaitsClockRevision: true }),
     ...clock,
+    ...settings,
     ...oldClock,
   }
 }

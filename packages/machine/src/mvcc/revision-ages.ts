@@ -35,6 +35,19 @@ export function withSpan(spans: readonly AgeSpan[], afterRevision: number, compa
   return [...kept, { fromRevision: afterRevision + 1, untilMs: Math.max(untilMs, kept.at(-1)?.untilMs ?? 0) }]
 }
 
+/**
+ * Dates the newest revision at `atMs`, because it deletes a key that ended then, during downtime. The key's value thus leaves the history as
+ * if the cluster had been running. Returns `spans` if another revision of the present span precedes it, which must keep its age.
+ */
+export function backdated(spans: readonly AgeSpan[], revision: number, atMs: number, nowMs: number): readonly AgeSpan[] {
+  const [before, present] = [spans.at(-2), spans.at(-1)]
+  if (present?.fromRevision !== revision || nowMs - atMs <= SPAN_MS) return spans
+  // A span covers a share of its age, so that any number of keys takes few spans.
+  const untilMs = Math.min(present.untilMs, Math.floor(Math.max(0, atMs + (MERGED_SHARE / 2) * (nowMs - atMs))) + SPAN_MS)
+  const own = before !== undefined && atMs < before.untilMs ? [] : [{ fromRevision: revision, untilMs }]
+  return [...spans.slice(0, -1), ...own, { fromRevision: revision + 1, untilMs: present.untilMs }]
+}
+
 /** Returns the newest revision that is known to have existed at `timeMs`, or 0. `revision` is the store's current one. */
 export function revisionAt(spans: readonly AgeSpan[], revision: number, timeMs: number): number {
   const at = spans.findLastIndex(({ untilMs }) => untilMs <= timeMs)

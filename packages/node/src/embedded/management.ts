@@ -73,5 +73,6 @@ export async function manage(member: Member, request: ManagementRequest): Promis
   const untilMs = performance.now() + request.timeoutMs
   await member.store.readWithAge({ type: 'stats' }, { consistency, patient: true, untilMs })
   await member.store.whenRecovered?.({ untilMs })
+  await member.service.applyRetention()
   return saveBackup(request.path, () => member.service.snapshot())
 }

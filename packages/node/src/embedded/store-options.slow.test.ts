@@ -12,7 +12,7 @@ it.each<[object, string]>([
   [{ maxHistoryBytes: 1000 }, 'maxHistoryBytes must be an integer of at least 1048576'],
   [{ quotaBackendBytes: -2 }, 'quotaBackendBytes must be an integer'],
   [{ autoCompaction: '1h' }, 'autoCompaction must be of type object'],
-  [{ autoCompaction: { retentionMs: 5000 } }, "mode must be 'periodic' or 'revision'"],
+  [{ autoCompaction: { retentionMs: 5000 } }, "mode must be 'periodic', 'revision' or 'default'"],
   [{ autoCompaction: { mode: 'periodic', retention: 5 } }, 'did you mean retentionMs'],
   [{ autoCompaction: { mode: 'periodic', retentionMs: 5 } }, 'at least 1000'],
   [{ autoCompaction: { mode: 'revision' } }, 'retention must be an integer'],

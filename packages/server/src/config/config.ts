@@ -51,7 +51,7 @@ export interface ServerConfig extends Bootstrap {
   readonly grpcLimits?: Partial<GrpcLimits>
   /** The storage quota. Infinity means no limit. */
   readonly quotaBackendBytes: number
-  /** Null means the default retention. */
+  /** Null means the retention that the store has recorded. */
   readonly autoCompaction: AutoCompactionSetting | null
   readonly watchProgressIntervalMs: number
   readonly corsOrigins: readonly string[]
@@ -185,8 +185,9 @@ function readLimits(settings: Settings): Pick<ServerConfig, 'maxRequestBytes' | 
 
 function readAutoCompaction(settings: Settings): AutoCompactionSetting | null {
   const mode = settings.choice('auto-compaction-mode', ['periodic', 'revision'])
-  const text = settings.path('auto-compaction-retention') ?? '0'
-  if (parseDuration(text) === 0) return null
+  const text = settings.path('auto-compaction-retention')
+  if (text === null) return null
+  if (parseDuration(text) === 0) return { mode: 'default' }
   if (mode === 'revision' && /^[1-9]\d{0,14}$/.test(text)) return { mode, retention: Number(text) }
   const retentionMs = parseDuration(/^\d+$/.test(text) ? `${text}h` : text)
   if (retentionMs === null || retentionMs < 1000) {

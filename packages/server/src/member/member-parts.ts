@@ -59,6 +59,8 @@ export interface EmbeddingOptions extends VersionLimit {
   readonly onServing?: (adopt: (socket: Socket) => Promise<void>) => void
   /** Passed on to the service: the age at which history is compacted if no retention is set. */
   readonly maxHistoryAgeMs?: number
+  /** Passed on to the service: keeps all history of a store that has not recorded its retention. */
+  readonly keepsUnrecordedHistory?: boolean
   /** After this many log entries, the tables take an early checkpoint if that is cheap. */
   readonly replayEntries?: number
   /** Shows a warning about the data directory. Default: the logger, or a process warning. */

@@ -11,6 +11,7 @@ import {
 import { asIndex, asMemberId, asTerm, BalsaError, ManualClock, type MemberId, type ReplicaStatus } from '@balsa/raft'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { ReplicaStore, type ReplicaStoreOptions } from './replica-store.js'
+import { TimeGate, type TimeGateOptions } from './time-gate.js'
 import { NO_METRICS } from '../ports/metrics.js'
 
 const key = keyFromString('k')
@@ -58,7 +59,7 @@ describe('ReplicaStore over a scripted replica', () => {
     const found: KvAnswer = { type: 'range', revision: 1, refusal: null, result: null }
     return type === 'scan' ? { type, answer: Promise.resolve(found) } : found
   }
-  const store = (more: Partial<ReplicaStoreOptions> = {}): ReplicaStore => {
+  const store = (more: Partial<ReplicaStoreOptions> = {}, wallTime: TimeGateOptions['wallTime'] = null): ReplicaStore => {
     const replica: ReplicaStoreOptions['replica'] = {
       id: asMemberId(1),
       term: asTerm(5),
@@ -69,7 +70,16 @@ describe('ReplicaStore over a scripted replica', () => {
       waitFor: async (condition) => void asked.push(condition),
     }
 
+    const timeGate = new TimeGate({
+      clock,
+      wallTime,
+      machine: new KvStateMachine(),
+      execute: () => next('time'),
+      catchUp: (options) => replica.readWithAge({ type: 'stats' }, options),
+      leaderTime: { read: async () => 0 },
+    })
     return new ReplicaStore({
+      timeGate,
       admission: {
         propose: async () => ({ index: asIndex(1), term: asTerm(1), result: await next('replica') }),
         isCheap: ({ type }) => type === 'put',
@@ -117,7 +127,7 @@ describe('ReplicaStore over a scripted replica', () => {
   // Vitest fails the run if a rejection is unhandled.
   it('leaves no rejection unhandled if a read is past its deadline before the wall time is logged', async () => {
     refusals = [new BalsaError('DEADLINE', 'catching up'), new BalsaError('DEADLINE', 'the read')]
-    const starting = store({ wallTime: { hold: () => null, isCounted: false, hasJumped: false, unloggedMs: 0 } })
+    const starting = store({}, { isCounted: false, hasJumped: false, hasFailed: false, unloggedMs: 0, updating: null, update: () => null })
     const read = starting.readWithAge({ type: 'get', key }, { consistency: 'linearizable', untilMs: clock.now() })
     await expect(read).rejects.toMatchObject({ code: 'DEADLINE' })
   })

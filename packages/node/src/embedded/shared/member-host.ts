@@ -85,6 +85,7 @@ class MemberHost {
       hadRival = await this.#hasRival()
       const locks = new AbandonedLocks(this.#sockets.dataDir, (token) => isOpen(this.#sockets, token))
       const member = await startMember({ ...this.#settings, waitForDataDirMs: 0 }, context, {
+        keepsUnrecordedHistory: this.#opener.role === 'tool',
         versionLimit: this.#versions.limit,
         replayEntries: REPLAY_ENTRIES,
         onRenewal: locks.onRenewal,

@@ -155,6 +155,7 @@ export class MaintenanceService {
     const { dataBytes, historyBytes } = await this.#stats()
     // The state that admitted the call may have been old. The read above has checked the credentials again; now check the role.
     this.#member.requireRoot()
+    await this.#member.applyRetention()
     const send = (blob: Uint8Array, remainingBytes: number): boolean =>
       sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
     const write = async (chunk: Uint8Array, remainingBytes: number): Promise<void> => {

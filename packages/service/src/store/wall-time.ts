@@ -1,12 +1,10 @@
 /**
- * Holds requests while the log's wall time may be out of date: after an election, and after this member's wall clock has jumped, as when
- * its machine wakes. A read could otherwise see a key that has ended, and a write would count its TTL from a time that is long past.
+ * Knows whether the log's wall time is up to date, and has the leader update it. It is out of date after an election, and after this
+ * member's wall clock has jumped, as when its machine wakes. time-gate.ts decides which requests wait for that.
  *
- * The peer call "checkClock" asks the leader to bring the log up to date, from cluster version 8. Its request is empty, and its response
- * is a u8 that says whether the leader has done so.
+ * The peer call "checkClock" asks the leader to bring the log up to date. Its request is empty, and its response is a u8 that says whether
+ * the leader has done so.
  */
-import { type Command, isKeyLease, requiredVersion } from '@balsa/machine/internal'
-import { hasRule } from '@balsa/raft/internal'
 import { ownOffsetMs } from '../background/majority-clock.js'
 import { WallTimeLog } from '../background/wall-time-log.js'
 import type { ServiceSettings } from '../service-options.js'
@@ -20,7 +18,7 @@ const RETRY_MS = 4
 /** Requests wait for an attempt to log the time however long it takes, but attempts that fail are repeated only for this long. */
 const RETRIES_MS = 1000
 
-export class WallTimeGate {
+export class WallTime {
   readonly #settings: ServiceSettings
   readonly #log: WallTimeLog
   readonly #handler: Disposable
@@ -29,14 +27,14 @@ export class WallTimeGate {
   #checkedGapMs: number
   /** Whether the log had no wall time yet at that point. Its first one is no jump. */
   #awaitsFirstTime: boolean
-  /** The latest term in which the time could not be logged, so that requests go on without it. */
+  /** The latest term in which the time could not be logged, after repeated attempts. */
   #failedTerm = 0
   #updating: Promise<void> | null = null
 
   /** Returns null if the member has no wall clock or runs no background duties. */
-  static start(settings: ServiceSettings): WallTimeGate | null {
+  static start(settings: ServiceSettings): WallTime | null {
     const { background, clock } = settings
-    return background && clock.wallMs !== undefined ? new WallTimeGate(settings) : null
+    return background && clock.wallMs !== undefined ? new WallTime(settings) : null
   }
 
   private constructor(settings: ServiceSettings) {
@@ -75,34 +73,26 @@ export class WallTimeGate {
     return offsetMs - (loggedMs ?? 0)
   }
 
+  /** While a full disk keeps the wall time out of the log, keys may end this much sooner than the log says. */
   get unloggedMs(): number {
     return this.#log.unloggedMs
   }
 
-  /** Returns a promise to wait for if the request depends on a wall time that the log lacks, or else null. `command` is null for a read. */
-  hold(command: Command | null): Promise<void> | null {
-    const { replica } = this.#settings
-    // Nothing may delay the renewal of a lock.
-    if (renewsOnlyLocks(command)) return null
-    // Later requests wait too, so that they stay in order.
-    if (this.#updating !== null) return this.#updating
-    const { hasJumped } = this
-    if (!hasJumped && (this.isCounted || this.#failedTerm === replica.term)) return null
-    if (this.#isStopped || replica.leaderId === null) return null
-    // After a jump, this member's state does not decide: it may lack an expiring key that another member has just acknowledged.
-    if (!hasJumped && !this.#dependsOnTime(command)) return null
-    // A witness has no state, and the leader holds the writes that it relays.
-    if (!replica.status().configuration.witnesses.includes(replica.id)) this.#updating = this.#update()
+  /** Whether the time could not be logged in the current term. */
+  get hasFailed(): boolean {
+    return this.#failedTerm === this.#settings.replica.term
+  }
+
+  /** The update that is in progress, if any. */
+  get updating(): Promise<void> | null {
     return this.#updating
   }
 
-  #dependsOnTime(command: Command | null): boolean {
-    try {
-      return setsTtl(command) || this.#settings.machine.hasExpiringKeys
-    } catch {
-      // The tables cannot be read. Do not hold the request: the replica handles that error.
-      return false
-    }
+  /** Starts an update, or joins the one in progress. Returns null if there is no leader, or this member is a witness and has no state. */
+  update(): Promise<void> | null {
+    const { replica } = this.#settings
+    if (this.#isStopped || replica.leaderId === null || replica.status().configuration.witnesses.includes(replica.id)) return null
+    return (this.#updating ??= this.#update())
   }
 
   async #update(): Promise<void> {
@@ -150,18 +140,4 @@ export class WallTimeGate {
     await replica.readWithAge({ type: 'stats' }, { timeoutMs: CATCH_UP_MS })
     return true
   }
-}
-
-function renewsOnlyLocks(command: Command | null): boolean {
-  if (command?.type === 'leaseRenewals') return !command.leases.some(isKeyLease)
-  return command?.type === 'leaseKeepAlive' && !isKeyLease(command.lease)
-}
-
-/** Whether the command sets a TTL. It waits even if no key has a TTL yet, so that the wall time is logged before the process exits. */
-function setsTtl(command: Command | null): boolean {
-  if (command?.type === 'batch') return command.writes.some(setsTtl)
-  if (command?.type === 'putSeries') return true
-  if (command?.type === 'increment') return command.ttlMs > 0
-  if (command?.type === 'leaseGrant') return isKeyLease(command.lease)
-  return (command?.type === 'put' || command?.type === 'txn') && hasRule(requiredVersion({ ...command, stamp: null }), 'keyExpiry')
 }

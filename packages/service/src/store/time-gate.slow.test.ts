@@ -4,7 +4,7 @@ import { BalsaError, ManualClock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 import type { ReadOptions } from './member-store.js'
-import { ReadClock } from './read-clock.js'
+import { TimeGate } from './time-gate.js'
 
 /** Starts a cluster without background duties, so that only reads log the time. A leader with a blocked event loop behaves like this. */
 async function idleCluster(role: 'leader' | 'follower') {
@@ -71,6 +71,36 @@ describe("a read after a key's TTL has passed, when no log entry has recorded th
   })
 })
 
+describe('a get of a key that has an hour left', () => {
+  const HOUR_MS = 3_600_000
+
+  async function withExpiringKey() {
+    const cluster = await ServiceCluster.start([9, 9, 9], [0, 0, 0])
+    await cluster.run(cluster.storeOn(cluster.withRole('leader')).put('code', '', { ttlMs: HOUR_MS }))
+    return { cluster, entries: (): number => cluster.withRole('leader').replica.status().lastIndex }
+  }
+
+  it.each(['leader', 'follower'] as const)("writes no log entry, although it is the %s's first", async (role) => {
+    const { cluster, entries } = await withExpiringKey()
+    const before = entries()
+    expect(await cluster.run(cluster.storeOn(cluster.withRole(role)).get('code'))).not.toBeNull()
+    expect(entries()).toBe(before)
+  })
+
+  it('reports the true time left on a member that has just replayed an old entry, without a log entry', async () => {
+    const { cluster, entries } = await withExpiringKey()
+    const stopped = cluster.withRole('follower')
+    await cluster.stop(stopped)
+    await cluster.clock.advanceAsync(5000)
+    const restarted = await cluster.open(stopped.replica.id, [1, 2, 3], 9, stopped.fileSystem)
+    await cluster.run(restarted.service.whenReady())
+    const before = entries()
+    const entry = await cluster.run(cluster.storeOn(restarted).getWithTtl('code'))
+    expect(entry?.remainingMs).toBeLessThanOrEqual(HOUR_MS - 4900)
+    expect(entries()).toBe(before)
+  })
+})
+
 it('serves reads without waiting for a backlog of expired keys to be deleted', async () => {
   const cluster = await ServiceCluster.start([], [0, 0, 0])
   const member = cluster.withRole('follower')
@@ -88,7 +118,9 @@ describe('when the time cannot be logged', () => {
   function isSeen(failure: BalsaError | 'hangs', options: Partial<ReadOptions> = {}): Promise<boolean> {
     const clock = new ManualClock(3000)
     const execute = () => new Promise<never>((_, reject) => failure !== 'hangs' && reject(failure))
-    const reading = new ReadClock({ execute }, { timeMs: 0, timeSeenAtMs: 0 }, clock, null).read(
+    const machine = { timeMs: 0, timeSeenAtMs: 0, hasExpiringKeys: true, timeHasReached: () => undefined }
+    const leaderTime = { read: async () => 3000 }
+    const reading = new TimeGate({ clock, machine, execute, catchUp: execute, leaderTime, wallTime: null }).read(
       { consistency: 'linearizable', untilMs: 20_000, ...options },
       async (time) => {
         if (time === undefined || time.startMs <= 1000) return true
