@@ -56,6 +56,7 @@ export {
   type JsonInput,
   type JsonOf,
   type JsonStore,
+  type StandardSchema,
   type ManyUpdater,
   type Mirror,
   type MirrorBase,

@@ -48,6 +48,8 @@ export function bindContext<Value>(value: Value): Value {
   const context = new AsyncResource(TYPE)
   return new Proxy(value as Value & Callable, {
     apply: (target, self, args) => runIn(context, (): unknown => Reflect.apply(target, self, args)),
+    // A getter runs on the original, which has its private fields. ArkType's schemas are functions with such getters.
+    get: (target, name): unknown => Reflect.get(target, name),
   })
 }
 

@@ -19,6 +19,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from './store-types.js'
+import type { StandardSchema } from './views/parsers.js'
 import type { JsonMirror, Mirror, MirrorOptions } from '../libraries/mirror/types.js'
 
 /** Options of {@link Store.increment}. */
@@ -67,13 +68,13 @@ export interface JsonPage<T> {
 }
 
 /** A named stream of JSON messages. It needs no setup and holds no resources. */
-export interface Channel<T> {
+export interface Channel<T, Input = T> {
   /**
    * Sends a message to all current subscribers. It is a durable write: it is applied once, in order with this store's other writes.
    * Over the etcd API it is in order only with this store's other messages on the channel.
    * @throws The errors of `put`; INVALID if JSON would lose the message, or the parser could not read it or is asynchronous.
    */
-  publish(message: T, options?: CallOptions): Promise<void>
+  publish(message: Input, options?: CallOptions): Promise<void>
   /**
    * Resolves when the subscription has started. It yields each later message once, in the same order for all subscribers, also across a
    * failover. `deadlineMs` limits the start, and `signal` ends the subscription with ABORTED.
@@ -211,6 +212,8 @@ export interface Store extends KeyValueStore, Jobs {
   namespace(prefix: BytesLike): Namespace
   /** The channel for a `T` that JSON changes, such as one with a `Date`. */
   channel<T = unknown>(this: IfJsonChanges<T>, name: string, parse?: undefined): ConvertingChannel<T>
+  /** Returns a channel whose messages `schema` validates at both ends. `publish` takes its input, and subscribers get its output. */
+  channel<T, Input = T>(name: string, schema: StandardSchema<Input, T>): Channel<T, Input>
   /**
    * Returns a channel for publishing and subscribing to messages of type `T`. `parse` validates each message at both ends.
    * @throws INVALID if the name is empty.
@@ -225,6 +228,11 @@ export interface Store extends KeyValueStore, Jobs {
   /** The view for a `T` that JSON changes, such as one with a `Date`. Its reads return {@link JsonOf} `T`. */
   json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): ConvertingJsonStore<T>
   /**
+   * Returns a view whose values `schema` validates. Writes take its input, and reads return its output. Both reject with INVALID, whose
+   * `cause` is the list of issues, if the value does not match.
+   */
+  json<T, Input = T>(schema: StandardSchema<Input, T>): JsonStore<T, Input>
+  /**
    * Returns a view with text keys and JSON values of type `T`. `parse` validates each read and write; without it `T` is not checked.
    * @example
    * const limits = store.namespace('limits/').json<{ rps: number }>()
@@ -237,12 +245,13 @@ export interface Store extends KeyValueStore, Jobs {
 export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
 
 /**
- * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.
+ * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value. `Input` is what writes take: it differs from
+ * `T` if a schema has defaults or transforms.
  * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a Map, an Error, a cycle)
  * or the parser could not read it. With an asynchronous parser, `put` rejects with INVALID: use `update`, which waits for it.
  * Listings, watches, mirrors and deletions of a range leave out the keys of locks, elections, jobs and channels.
  */
-export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
+export interface JsonStore<T, Input = T> extends Pick<Store, 'delete' | 'touch'> {
   /** Returns the parsed value, or undefined if the key does not exist. */
   get(key: string, options?: GetOptions): Promise<T | undefined>
   /** Like {@link Store.getWithTtl}. Returns undefined if the key does not exist. */
@@ -250,13 +259,13 @@ export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   /** Reads the keys at one revision. The result has their order, with undefined for each missing key. */
   getMany(keys: readonly string[], options?: GetManyOptions): Promise<(T | undefined)[]>
   /** Stores a value as JSON. */
-  put(key: string, value: T, options?: PutOptions): Promise<PutResult>
+  put(key: string, value: Input, options?: PutOptions): Promise<PutResult>
   /** Like {@link Store.update}. `updater` must return the new value. */
-  update(key: string, updater: (current: T | undefined) => T | Promise<T>, options?: UpdateOptions): Promise<T>
+  update(key: string, updater: (current: T | undefined) => Input | Promise<Input>, options?: UpdateOptions): Promise<T>
   /** Like {@link Store.updateMany}. `null` is a JSON value, so delete a key with `transaction.delete`. */
   updateMany(
     keys: readonly string[],
-    updater: ManyUpdater<(T | undefined)[], readonly (T | undefined)[]>,
+    updater: ManyUpdater<(T | undefined)[], readonly (Input | undefined)[]>,
     options?: UpdateOptions,
   ): Promise<(T | undefined)[]>
   /** The same with a type for each key, as in `store.json().updateMany<[Stock, Order]>(keys, updater)`. */

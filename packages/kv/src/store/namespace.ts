@@ -7,6 +7,7 @@ import { toKeys } from '../api/calls/get-many.js'
 import { jsonStore } from '../api/views/json-store.js'
 import { KeyPrefix } from '../api/views/key-prefix.js'
 import { mapIterable, mapWatch } from '../api/views/map-iterable.js'
+import type { Parser } from '../api/views/parsers.js'
 import { channelOf } from '../libraries/channels/channel.js'
 import type { IncrementOptions, Namespace } from '../api/store.js'
 import { checkUpdater, type EntriesUpdater } from '../api/updates/update-attempt.js'
@@ -79,8 +80,8 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     },
     compact: (revision, options) => store.compact(revision, options),
     namespace: (inner) => namespaceOf(store, prefix.join(inner), shared),
-    channel: (channelName, parse) => channelOf(view, channelName, parse),
-    json: (parse) => jsonStore(view, (selection, options) => shared.deleteValues(selection, options, prefix), parse),
+    channel: <T>(channelName: string, parse?: Parser<T>) => channelOf(view, channelName, parse),
+    json: <T>(parse?: Parser<T>) => jsonStore(view, (selection, options) => shared.deleteValues(selection, options, prefix), parse),
   }
   return withAdapterLink(view, adapterLinkOf(store))
 }

@@ -4,6 +4,7 @@ import { BalsaError, type Clock } from '@balsa/raft'
 import { checkCall } from '../../api/calls/call-options.js'
 import { invalid, toKey } from '../../api/calls/selection.js'
 import { type BytesLike, type CallOptions, type JsonEvent, keyText, type KeyValue } from '../../api/store-types.js'
+import { type Parser, readerOf } from '../../api/views/parsers.js'
 import { type MirrorChanges, nameOf, type Scope } from './contents.js'
 import type { Follower } from './follower.js'
 import type { JsonMirror, Mirror, MirrorBase, MirrorChange } from './types.js'
@@ -104,9 +105,9 @@ export class ByteMirror extends MirrorView<MirrorChange> implements Mirror {
   }
 
   json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): JsonMirror<JsonOf<T>> & JsonMirror<T>
-  json<T = unknown>(parse?: (value: unknown) => T): JsonMirror<T>
-  json<T>(parse: (value: unknown) => T = (value) => value as T): JsonMirror<T> {
-    return new ParsedMirror(this.follower, this.clock, parse)
+  json<T = unknown>(parse?: Parser<T>): JsonMirror<T>
+  json<T>(parse?: Parser<T>): JsonMirror<T> {
+    return new ParsedMirror(this.follower, this.clock, readerOf('json', parse))
   }
 
   protected changeOf(change: MirrorChange): MirrorChange {
@@ -116,10 +117,10 @@ export class ByteMirror extends MirrorView<MirrorChange> implements Mirror {
 
 class ParsedMirror<T> extends MirrorView<JsonEvent<T>> implements JsonMirror<T> {
   protected readonly scope = 'values'
-  readonly #parse: (value: unknown) => T
+  readonly #parse: (entry: KeyValue) => T
   readonly #values = new WeakMap<KeyValue, { readonly value: T }>()
 
-  constructor(follower: Follower, clock: Clock, parse: (value: unknown) => T) {
+  constructor(follower: Follower, clock: Clock, parse: (entry: KeyValue) => T) {
     super(follower, clock)
     this.#parse = parse
   }
@@ -141,7 +142,7 @@ class ParsedMirror<T> extends MirrorView<JsonEvent<T>> implements JsonMirror<T> 
   }
 
   #valueOf(entry: KeyValue): T {
-    const parsed = this.#values.getOrInsertComputed(entry, () => ({ value: deepFreeze(this.#parse(entry.json())) }))
+    const parsed = this.#values.getOrInsertComputed(entry, () => ({ value: deepFreeze(this.#parse(entry)) }))
     return parsed.value
   }
 }

@@ -1,6 +1,7 @@
 import type { IfJsonChanges, JsonOf } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import type { BytesLike, CallOptions, JsonEvent, KeyValue } from '../../api/store-types.js'
+import type { StandardSchema } from '../../api/views/parsers.js'
 
 /** Options of `store.mirror`. `signal` and `deadlineMs` apply to the first load only, which by default goes on while it progresses. */
 export interface MirrorOptions extends CallOptions {
@@ -58,6 +59,8 @@ export interface Mirror extends MirrorBase<MirrorChange> {
   entries(): KeyValue[]
   /** The view for a `T` that JSON changes, such as one with a `Date`. Its reads return {@link JsonOf} `T`. */
   json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): JsonMirror<JsonOf<T>> & JsonMirror<T>
+  /** Returns a view of this mirror whose values are the output of `schema`. Reading one that it rejects throws INVALID. */
+  json<T>(schema: StandardSchema<unknown, T>): JsonMirror<T>
   /** Returns a view of this mirror with text keys and JSON values. `parse` validates each value; without it `T` is not checked. */
   json<T = unknown>(parse?: (value: unknown) => T): JsonMirror<T>
 }
