@@ -1,5 +1,5 @@
 /** Opens a host's member of one group: what `Replica.open` does, without a port or a lock of its own. */
-import { guardMethods, holdLargeFile, type NodePorts } from '@balsa/host/internal'
+import { guardReplica, holdLargeFile, type NodePorts } from '@balsa/host/internal'
 import { BalsaError, type CallOptions, type Clock, type ReadOptions, type Replica } from '@balsa/raft'
 import { type GroupMemberPorts, Lifecycle, type Logger, MemberNames, type ReplicaSettings, retryCall } from '@balsa/raft/internal'
 import { errorsAsWarnings } from '../embedded/opening.js'
@@ -67,5 +67,5 @@ export async function openGroup<Result, Query, Answer>(
   const { member: opened } = planned.onStarted(lifecycle, { path: member.directory, close: () => Promise.resolve() })
   Object.assign(opened.replica, retriedReads(opened.replica, ports.clock))
   const replica = Object.assign(opened.replica, applicationCalls(opened), MEMBERSHIP_CALLS)
-  return guardMethods(replica, { query: { staysInContext: true } }) as NodeReplica<Result, Query, Answer>
+  return guardReplica(replica) as NodeReplica<Result, Query, Answer>
 }
