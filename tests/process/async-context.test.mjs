@@ -54,6 +54,11 @@ const STORE_CALLBACKS = {
     const view = store.json(spy)
     return other(() => view.get('shared'))
   },
+  // A schema is shared by all users, so it runs in the context of the call whose value it checks.
+  'StandardSchema.validate': (store, spy) => {
+    const view = other(() => store.json({ '~standard': { version: 1, validate: (value) => spy() ?? { value } } }))
+    return view.put('shared', 1)
+  },
   'Coordination.lead.body SessionStore.lead.body': (store, spy) => store.lead('leader', async () => spy()),
   'Store.channel.parse SessionStore.channel.parse': (store, spy) => {
     const channel = store.channel('shared', spy)

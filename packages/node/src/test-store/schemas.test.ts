@@ -2,9 +2,9 @@
 import type { Channel, JsonMirror, JsonStore, StandardSchema } from '@balsa/kv'
 import { type } from 'arktype'
 import * as v from 'valibot'
-import { describe, expect, expectTypeOf, it } from 'vitest'
+import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { testStore } from './test-store.js'
+import { type TestStore, testStore } from './test-store.js'
 
 interface Order {
   lines: { count: number }[]
@@ -27,11 +27,17 @@ const GOOD: Order = { lines: [{ count: 1 }] }
 const BAD = { lines: [{ count: 1 }, { count: 'two' }] } as Order
 const refusal = (start: string) => ({ code: 'INVALID', message: expect.stringMatching(new RegExp(`^${start}, .*: lines\\.1\\.count: `)) })
 
+async function emptyStore(): Promise<TestStore> {
+  const store = await testStore()
+  onTestFinished(() => store.close())
+  return store
+}
+
 describe.each(['zod', 'valibot', 'arktype'] as const)('a schema of %s', (library) => {
   const schema: StandardSchema<Order> = ORDERS[library]
 
   it('refuses each kind of write, and names the path', async () => {
-    await using store = await testStore()
+    const store = await emptyStore()
     for (const orders of [store.json(schema), store.namespace('shop/').json(schema)]) {
       await orders.put('a', GOOD)
       await expect(orders.put('a', BAD)).rejects.toMatchObject(refusal('cannot store "a"'))
@@ -42,7 +48,7 @@ describe.each(['zod', 'valibot', 'arktype'] as const)('a schema of %s', (library
   })
 
   it('refuses each kind of read of a value that another program wrote', async () => {
-    await using store = await testStore()
+    const store = await emptyStore()
     const orders = store.json(schema)
     const events = await orders.startWatch()
     await store.json().put('a', BAD)
@@ -51,7 +57,7 @@ describe.each(['zod', 'valibot', 'arktype'] as const)('a schema of %s', (library
       () => orders.getMany(['a']),
       () => orders.getWithTtl('a'),
       () => orders.page(),
-      () => Array.fromAsync(orders.entries()),
+      () => orders.entries()[Symbol.asyncIterator]().next(),
       () => orders.update('a', () => GOOD),
       () => events.next(),
       async () => (await orders.mirror()).get('a'),
@@ -61,7 +67,7 @@ describe.each(['zod', 'valibot', 'arktype'] as const)('a schema of %s', (library
   })
 
   it('validates messages at both ends', async () => {
-    await using store = await testStore()
+    const store = await emptyStore()
     const channel = store.channel('orders', schema)
     const messages = await channel.subscribe()
     await expect(channel.publish(BAD)).rejects.toMatchObject(refusal('cannot store "orders"'))
@@ -72,7 +78,7 @@ describe.each(['zod', 'valibot', 'arktype'] as const)('a schema of %s', (library
   })
 
   it('stores the input of a transform, and returns its output', async () => {
-    await using store = await testStore()
+    const store = await emptyStore()
     const transform: StandardSchema<string, number> = LENGTHS[library]
     const lengths = store.json(transform)
     await lengths.put('a', 'four')
@@ -85,7 +91,7 @@ describe.each(['zod', 'valibot', 'arktype'] as const)('a schema of %s', (library
 })
 
 it('infers the types of a schema', async () => {
-  await using store = await testStore()
+  const store = await emptyStore()
   const mirror = await store.mirror('a')
   expectTypeOf(store.json(ORDERS.zod)).toEqualTypeOf<JsonStore<Order>>()
   expectTypeOf(store.json(ORDERS.valibot)).toEqualTypeOf<JsonStore<Order>>()
@@ -117,7 +123,7 @@ it.each<StandardSchema<string>>([
     v.checkAsync(async () => true),
   ),
 ])('refuses an asynchronous schema in writes and reads (%#)', async (schema) => {
-  await using store = await testStore()
+  const store = await emptyStore()
   const view = store.json(schema)
   await store.json().put('a', 'text')
   const calls = [
@@ -133,12 +139,12 @@ it.each<StandardSchema<string>>([
 })
 
 it('shows the first issues, and gives all as the cause', async () => {
-  await using store = await testStore()
+  const store = await emptyStore()
   const put = store.json(z.array(z.int())).put('a', Array<number>(8).fill(0.5))
   await expect(put).rejects.toMatchObject({ message: expect.stringMatching(/; 4: [^;]+; and 3 more$/), cause: { length: 8 } })
 })
 
 it('refuses what is neither a schema nor a function', async () => {
-  await using store = await testStore()
+  const store = await emptyStore()
   expect(() => store.json({ name: z.string() } as never)).toThrow('json: pass a Standard Schema')
 })

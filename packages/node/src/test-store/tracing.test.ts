@@ -2,13 +2,19 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { inspect } from 'node:util'
-import { expect, it } from 'vitest'
-import { testStore } from './test-store.js'
+import { expect, it, onTestFinished } from 'vitest'
+import { type TestStore, testStore } from './test-store.js'
 
 interface Message {
   readonly operation: string
   readonly name?: string
   readonly outcome?: string
+}
+
+async function emptyStore(): Promise<TestStore> {
+  const store = await testStore({ now: 0 })
+  onTestFinished(() => store.close())
+  return store
 }
 
 /** Records the ended calls of a channel, and a dump of every event. */
@@ -26,7 +32,7 @@ function listen(name: string) {
 
 it("publishes each of the application's calls once, and none of Balsa's own", async () => {
   using calls = listen('balsa:store')
-  await using store = await testStore()
+  const store = await emptyStore()
   const shop = store.namespace('shop/')
   await shop.json().put('a', 1, { ttlMs: 3_600_000 })
   expect(await shop.json<number>().update('a', (count = 0) => count + 1)).toBe(2)
@@ -51,7 +57,7 @@ it("publishes each of the application's calls once, and none of Balsa's own", as
 
 it('publishes no key, value or error message, and gives the caller its own result or error', async () => {
   using calls = listen('balsa:store')
-  await using store = await testStore()
+  const store = await emptyStore()
   const thrown = new Error('no stock of SECRET')
   await store.put('SECRET', 'SECRET')
   expect((await store.get('SECRET'))?.text()).toBe('SECRET')
@@ -66,7 +72,7 @@ it('publishes no key, value or error message, and gives the caller its own resul
 
 it('publishes the runs of jobs and schedules, also one whose handler never ends', async () => {
   using runs = listen('balsa:job')
-  await using store = await testStore({ now: 0 })
+  const store = await emptyStore()
   const queue = store.namespace('SECRET/').queue<string>('mail', { attempts: 1, timeoutMs: 1000 })
   const results: unknown[] = []
   const hanging = Promise.withResolvers<AbortSignal>()
@@ -96,7 +102,7 @@ it("runs an update's function and a job's handler in the context that a subscrib
     start.bindStore(current)
     stack.defer(() => start.unbindStore(current))
   }
-  await using store = await testStore()
+  const store = await emptyStore()
   const seen: (string | undefined)[] = []
   const note = (): undefined => void seen.push(current.getStore()?.operation)
   await store.update('a', note)
