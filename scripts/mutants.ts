@@ -57,7 +57,7 @@ const values = readFlags(import.meta.filename, {
 })
 
 /** The mutants of --quick: one of each kind, each caught within a few runs. */
-const QUICK = 'A2 B2b B13 C8 D2 E1 F14 G3 I7 L11 S5 S6 S11 S14'.split(' ')
+const QUICK = 'A2 B2b B13 C8 D2 E1 F14 G3 I7 L11 S5 S6 S12 S14'.split(' ')
 
 if (!values['no-build']) await build([tool('tsc'), '-b'])
 if (values.table) console.log(document(new Ledger(buildHash()).results()))

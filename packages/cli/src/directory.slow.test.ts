@@ -39,11 +39,11 @@ it('joins a shared store, over each protocol', async () => {
 })
 
 it('opens a stopped single node without raising its version', async () => {
-  await (await openStore({ dataDir, maxClusterVersion: 7 })).close()
+  await (await openStore({ dataDir, maxClusterVersion: 8 })).close()
   expect(await balsactl('put', 'a', 'one')).toMatchObject(succeeds(''))
   expect(await run(['get', 'a'], { environment: { BALSA_ENDPOINTS: dataDir } })).toMatchObject(succeeds('one'))
   expect(await balsactl('snapshot', 'save', join(parent, 'saved'))).toMatchObject(succeeds('saved'))
-  const store = await open({ maxClusterVersion: 7 })
+  const store = await open({ maxClusterVersion: 8 })
   expect((await store.get('a'))?.text()).toBe('one')
 })
 

@@ -10,12 +10,11 @@ it('appends nothing to the log of a custom state machine', () => {
   expect(() => bumpCommands({ bumpRevision: '5' }, import.meta.dirname)).toThrow('has no revisions')
 })
 
-it('gives several members a jump that depends on no clock, and a fixed one if their version has no other', () => {
-  const bumpAt = (clusterVersion: number) => restoreBump(readBump({}, true), { revision: 5, members: 3, clusterVersion })
-  expect(bumpAt(8)).toEqual({ bumpRevision: 0, markCompacted: true, awaitsClockRevision: true, isFixed: false })
-  expect(bumpAt(7)).toEqual({ bumpRevision: 1e9, markCompacted: true, awaitsClockRevision: false, isFixed: true })
+it('gives several members a jump that depends on no clock', () => {
+  const bump = restoreBump(readBump({}, true), { revision: 5, members: 3 })
+  expect(bump).toEqual({ bumpRevision: 0, markCompacted: true, awaitsClockRevision: true, isFixed: false })
 })
 
 it.each([1, 3])('says that the jump of %i members is fixed if the backup is ahead of the clock', (members) => {
-  expect(restoreBump(readBump({}, true), { revision: 2 ** 50, members, clusterVersion: 8 }).isFixed).toBe(true)
+  expect(restoreBump(readBump({}, true), { revision: 2 ** 50, members }).isFixed).toBe(true)
 })

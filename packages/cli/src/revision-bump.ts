@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '@balsa/host'
 import { FIXED_JUMP, MAX_BUMPED_REVISION, recoveryCommands, revisionAfterJump } from '@balsa/machine/internal'
-import { hasRule } from '@balsa/raft/internal'
 import { wholeNumber } from './selection.js'
 import { UsageError } from './text.js'
 
@@ -48,15 +47,14 @@ export function readBump(flags: BumpFlags, isStore: boolean): Bump {
 /** Decides how a backup at `revision` is rebased. Several members must get the same state, so only a sole one reads the clock. */
 export function restoreBump(
   { followsClock, ...bump }: Bump,
-  cluster: { readonly revision: number; readonly members: number; readonly clusterVersion: number },
+  cluster: { readonly revision: number; readonly members: number },
 ): RestoreBump {
   const fixed = { ...bump, awaitsClockRevision: false, isFixed: true }
   if (!followsClock) return fixed
   const jump = revisionAfterJump(cluster.revision, Date.now()) - cluster.revision
   const isFixed = jump === FIXED_JUMP
   if (cluster.members === 1) return { ...fixed, bumpRevision: jump, isFixed }
-  if (hasRule(cluster.clusterVersion, 'clockRevisions')) return { ...fixed, awaitsClockRevision: true, isFixed }
-  return { ...fixed, bumpRevision: FIXED_JUMP }
+  return { ...fixed, awaitsClockRevision: true, isFixed }
 }
 
 const bumpOf = (flags: BumpFlags, directory: string): Bump => readBump(flags, existsSync(join(directory, 'tables')))

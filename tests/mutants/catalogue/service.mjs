@@ -71,12 +71,6 @@ export const service = [
     swarm: ['access'],
   },
   {
-    key: 'S11',
-    title: 'a leader logs the wall time with the command of version 8 at cluster version 7',
-    patches: [['service/background/wall-time-log', "hasRule(machine.clusterVersion, 'wallDeadlines')", 'true']],
-    swarm: ['upgrade'],
-  },
-  {
     key: 'S12',
     title: 'the cluster version rises as soon as one member supports it',
     patches: [['machine/machine/leader-duty', 'Math.min(maxClusterVersion, ...peers)', 'Math.max(...peers)']],

@@ -17,7 +17,7 @@ export const storeRules = [
   {
     key: 'WB1',
     title: 'a batch takes writes beyond its limits',
-    patches: [['kv/api/calls/write-batcher', 'this.#open?.accepts(form, bytes, session, sequence) !== true', 'false']],
+    patches: [['kv/api/calls/write-batcher', 'this.#open?.accepts(bytes, session, sequence) !== true', 'false']],
     tests: ['packages/service/src/write-batches.slow.test.ts'],
   },
   {

@@ -50,7 +50,6 @@ export class GrpcCall {
       ':authority': environment.authority,
       te: 'trailers',
       'content-type': 'application/grpc',
-      // The user agent must not be plain 'balsa', for which members of release 0.10.0 relax a permission check.
       'user-agent': 'balsa-client',
       ...options.metadata,
     }

@@ -72,7 +72,7 @@ describe('an unauthenticated peer', () => {
     ['a message before the hello', Buffer.concat([PEER_MAGIC, message('hi')])],
     [
       'a welcome before the hello',
-      Buffer.concat([PEER_MAGIC, encodeFrame(encodeWelcome({ clusterId: 1, memberId: two, protocol: 7, incarnation: 22 }), crc32)]),
+      Buffer.concat([PEER_MAGIC, encodeFrame(encodeWelcome({ clusterId: 1, memberId: two, protocol: 8, incarnation: 22 }), crc32)]),
     ],
     [
       'a refusal before the hello',
@@ -138,8 +138,14 @@ describe('a mismatched handshake', () => {
     ['another member expected', { expectedPeer: asMemberId(5) }, 'IDENTITY_MISMATCH', /1/, /5/],
     ["the node's own id", { memberId: one }, 'IDENTITY_MISMATCH', /1 itself/, /1/],
     ['an unknown member without an address', { memberId: asMemberId(9) }, 'UNAVAILABLE', /no such member/, /9/],
-    ['newer versions only', { protocol: { min: 98, max: 99 } }, 'VERSION_MISMATCH', /versions 7 to \d+$/, /98 to 99/],
-    ['older versions only', { protocol: { min: 1, max: 6 } }, 'VERSION_MISMATCH', /versions 7 to \d+$/, /1 to 6: .*stop all members/],
+    ['newer versions only', { protocol: { min: 98, max: 99 } }, 'VERSION_MISMATCH', /versions 8 to \d+$/, /98 to 99/],
+    [
+      'older versions only',
+      { protocol: { min: 7, max: 7 } },
+      'VERSION_MISMATCH',
+      /versions 8 to \d+$/,
+      /7 to 7: .*remove its max.* the new one$/,
+    ],
   ])('refuses a hello, with the reason: %s', async (_name, change, code, ours, theirs) => {
     const node = await victim()
     const client = dial(node).write(helloBytes({ ...goodHello, ...change }), message('must not arrive'))
@@ -180,7 +186,7 @@ describe('an accepted peer', () => {
     await until(() => client.bytes.length > 0, 'the welcome')
     expect(decodePeerHandshake(client.frames[0] ?? new Uint8Array(0))).toEqual({
       type: 'welcome',
-      welcome: { clusterId: CLUSTER, memberId: one, protocol: 7, incarnation: expect.any(Number) },
+      welcome: { clusterId: CLUSTER, memberId: one, protocol: 8, incarnation: expect.any(Number) },
     })
     return client
   }

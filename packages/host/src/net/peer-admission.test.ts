@@ -47,6 +47,7 @@ describe('a member with another data directory', () => {
         code: 'DISK_REPLACED',
         ours: 'met member 000000000002 with data directory 00000000000a',
         theirs: 'data directory 00000000000b',
+        incarnation: expect.any(Number),
       },
     })
     expect(await answered(dial(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
@@ -242,7 +243,7 @@ describe('a member whose address has changed', () => {
 describe('a member whose address was taken by another', () => {
   it('ends the backoff and redials a member as soon as that member connects to us', async () => {
     const a = await bench.start(one, {}, { clock: new ManualClock() })
-    const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 7, incarnation: 33 })
+    const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 8, incarnation: 33 })
     const other = await bench.fakePeer(Buffer.concat([PEER_MAGIC, encodeFrame(welcome, crc32)]))
     a.transport.setPeers([member(two, other.address)])
     await until(() => a.events.filter(({ type }) => type === 'disconnected').length === 2, 'both lanes to back off')

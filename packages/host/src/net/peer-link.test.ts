@@ -102,8 +102,8 @@ describe('a bad handshake response', () => {
 
   it.each<[string, Uint8Array, string]>([
     ['a refusal', answer(encodeRefusal({ code: 'CLUSTER_MISMATCH', ours: 'cluster 5', theirs: 'cluster 77' })), 'CLUSTER_MISMATCH'],
-    ['another cluster', answer(encodeWelcome({ clusterId: 5, memberId: two, protocol: 7, incarnation: 22 })), 'CLUSTER_MISMATCH'],
-    ['another member', answer(encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 7, incarnation: 22 })), 'IDENTITY_MISMATCH'],
+    ['another cluster', answer(encodeWelcome({ clusterId: 5, memberId: two, protocol: 8, incarnation: 22 })), 'CLUSTER_MISMATCH'],
+    ['another member', answer(encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 8, incarnation: 22 })), 'IDENTITY_MISMATCH'],
     [
       'a version it was not offered',
       answer(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 99, incarnation: 22 })),

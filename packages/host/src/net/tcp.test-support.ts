@@ -120,7 +120,7 @@ export const goodHello: PeerHello = {
   memberId: two,
   expectedPeer: one,
   lane: 'append',
-  protocol: { min: 7, max: 7 },
+  protocol: { min: 8, max: 8 },
   clientAddress: '127.0.0.1:9',
   incarnation: 22,
   peerAddress: '',
@@ -173,7 +173,7 @@ export const openSockets = (): number => process.getActiveResourcesInfo().filter
 
 export const goodWelcome: Uint8Array = Buffer.concat([
   PEER_MAGIC,
-  encodeFrame(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 7, incarnation: 22 }), crc32),
+  encodeFrame(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 8, incarnation: 22 }), crc32),
 ])
 
 /** Tracks everything that a test opens, and closes it afterwards. */

@@ -134,7 +134,7 @@ class KeyImport {
 
   finish(batch: WriteBatch, savedAtMs: number | null): void {
     const { revision, compactedRevision } = this.#counters
-    // Use the old clock, because the state may be restored at cluster version 7.
+    // The state starts at version 2, which has only the old clock. The first epoch converts it.
     const clock = savedAtMs === null ? {} : { oldClock: { epoch: 0, downtimeMs: 0, offsetMs: savedAtMs, previousOffsetMs: savedAtMs } }
     writeCluster(batch, { ...INITIAL_CLUSTER, version: 2, ...clock })
     writeCounters(batch, {

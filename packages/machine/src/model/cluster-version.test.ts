@@ -42,9 +42,9 @@ it('stores the cluster version in the tables and in snapshots, but writes no rec
   await machine.copy({ backend: received })
   for (const tables of [backend, received])
     expect(new DrivenMachine({ backend: tables }).epoch).toEqual({ number: 1, id: 7, term: 1, revision: 2 })
-  machine.run(epoch(8, { clusterVersion: 8 }))
-  expect(() => new DrivenMachine({ backend, maxClusterVersion: 7 })).toThrow(NEWER)
-  await expect(machine.copy({ maxClusterVersion: 7 })).rejects.toThrow(NEWER)
+  machine.run(epoch(8, { clusterVersion: 9 }))
+  expect(() => new DrivenMachine({ backend, maxClusterVersion: 8 })).toThrow(NEWER)
+  await expect(machine.copy({ maxClusterVersion: 8 })).rejects.toThrow(NEWER)
 })
 
 it.each([
@@ -61,9 +61,9 @@ it.each([
 
 it('throws NEWER_VERSION for an unsupported cluster version or transaction operation', () => {
   expect(() => machineAfter(epoch(1, { clusterVersion: 99 }))).toThrow(NEWER)
-  expect(() => new DrivenMachine({ maxClusterVersion: 7 }).run(epoch(1, { clusterVersion: 8 }))).toThrow(NEWER)
+  expect(() => new DrivenMachine({ maxClusterVersion: 8 }).run(epoch(1, { clusterVersion: 9 }))).toThrow(NEWER)
   const unknown = encodeCommand(put('a')).slice()
   unknown[7] = 99
   expect(() => new DrivenMachine().run(unknown)).toThrow(/newer version.*transaction operation 99/)
-  expect(() => new DrivenMachine({ maxClusterVersion: 6 })).toThrow('at least 7')
+  expect(() => new DrivenMachine({ maxClusterVersion: 7 })).toThrow('Remove it first')
 })

@@ -75,7 +75,7 @@ it.each<[string, Partial<Standing>, Partial<Standing>, string | null]>([
   ['a preferred leader that is slow and a healthy peer', { priority: 1, health: 'slow' }, {}, 'speed'],
   ['a stalled leader and a peer that is reported unfit', { health: 'stalledDisk' }, { health: 'reportedUnfit' }, 'ability'],
   ['a full leader and a full peer that reaches more members', { health: 'fullDisk', reach: 2 }, { health: 'fullDisk' }, null],
-  ['a full leader and a peer of 0.10.0 that may be stalled', { health: 'fullDisk' }, { health: 'unhealthy' }, null],
+  ['a full leader and a peer that is being repaired', { health: 'fullDisk' }, { health: 'unhealthy' }, null],
 ])('compares %s', (_, leader, peer, advantage) => {
   expect(advantageOf(member(2, peer), member(1, leader))).toBe(advantage)
 })

@@ -13,7 +13,7 @@ export type Claim = Pick<PeerHello, 'clusterId' | 'memberId' | 'tokenId' | 'proc
 export type ClaimVerdict = 'member' | 'otherToken' | 'copy'
 
 interface Claimant {
-  /** Absent before cluster version 7. Such processes cannot be told apart. */
+  /** Absent if the caller's transport states none. Such processes cannot be told apart. */
   readonly processId: number | undefined
   /** Where its latest connection came from. */
   remote: string

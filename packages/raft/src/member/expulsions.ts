@@ -13,7 +13,7 @@ import type { ClusterView } from './cluster-view.js'
 
 interface Refusal {
   readonly peer: MemberId | null
-  /** The refusing peer's data directory. Absent before cluster version 8. */
+  /** The refusing peer's data directory. Absent if the transport does not report it. */
   readonly incarnation?: number | undefined
 }
 

@@ -23,7 +23,7 @@ const hello: PeerHello = {
   memberId: asMemberId(1),
   expectedPeer: asMemberId(2),
   lane: 'append',
-  protocol: { min: 7, max: 7 },
+  protocol: { min: 8, max: 8 },
   clientAddress: '127.0.0.1:2379',
   incarnation: 5,
   peerAddress: '127.0.0.1:2380',
@@ -59,11 +59,6 @@ describe('peer handshake', () => {
   it('sends the token and the process id', () => {
     const named = { ...hello, tokenId: 98, processId: 99 }
     expect(decodePeerHandshake(encodeHello(named))).toEqual({ type: 'hello', hello: named })
-  })
-
-  it('reads the shorter hello of an old release, so that its refusal can name the versions', () => {
-    const old = { ...hello, protocol: { min: 1, max: 5 } }
-    expect(decodePeerHandshake(encodeHello(old).subarray(0, -2))).toEqual({ type: 'hello', hello: old })
   })
 
   it('commonVersion returns the highest version in both ranges, or null', () => {

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { type Listener, parseAddress } from '@balsa/host/internal'
 import { LARGE_REQUEST_BYTES, LARGE_TXN_OPERATIONS } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
+import { OLDEST_SERVED_VERSION, unservedLimit } from '@balsa/raft/internal'
 import type { AutoCompactionSetting, ClientLimits } from '@balsa/service/internal'
 import { parseDuration } from '@balsa/util/internal'
 import type { JwtSetting } from '../auth/jwt-tokens.js'
@@ -128,7 +129,7 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
     ...readAuthToken(settings),
     leaseReads: readLeaseReads(settings, times),
     automaticTransfer: settings.boolean('automatic-transfer'),
-    maxClusterVersion: settings.integer('max-cluster-version'),
+    maxClusterVersion: readMaxClusterVersion(settings),
     maxLogBytes: settings.integer('max-log-bytes'),
     ...(settings.has('max-history-bytes') ? { maxHistoryBytes: settings.integer('max-history-bytes') } : {}),
     snapshotBytesPerSecond: settings.integer('snapshot-bytes-per-second'),
@@ -230,6 +231,12 @@ function readTimes(settings: Settings): Times {
   if (electionTimeoutMs < 5 * heartbeatIntervalMs)
     settings.warnings.push('--election-timeout is less than five heartbeats: a short pause can cause an election')
   return { heartbeatIntervalMs, electionTimeoutMs }
+}
+
+function readMaxClusterVersion(settings: Settings): number {
+  const version = settings.integer('max-cluster-version')
+  if (version < OLDEST_SERVED_VERSION) throw new BalsaError('CONFIG', unservedLimit('--max-cluster-version', version))
+  return version
 }
 
 function readLeaseReads(settings: Settings, { heartbeatIntervalMs, electionTimeoutMs }: Times): ServerConfig['leaseReads'] {

@@ -7,7 +7,7 @@
  *
  *   balsa.raft.ping         any request, empty response
  *   balsa.raft.reach        empty request. The response has varints: a count, the ids of the members that responded to a ping, and the
- *                           bytes that are free for a copy of the state. Those are omitted if unknown, as they are by 0.10.0
+ *                           bytes that are free for a copy of the state. Those are omitted if unknown
  *   balsa.raft.reachLarge   the same with large pings, which go only to voters and not to the caller
  *   balsa.raft.blocked      empty request, empty response: the caller's forwarded commands do not enter the log
  */

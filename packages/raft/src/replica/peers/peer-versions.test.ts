@@ -15,9 +15,9 @@ describe('cluster versions', () => {
   it("forgets a stopped member's version, and sees the lower version after its downgrade", async () => {
     const { cluster, leader, follower } = await withStoppedFollower()
     expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([null, null])
-    await cluster.restart(follower, { maxClusterVersion: 7 })
+    await cluster.restart(follower, { maxClusterVersion: 8 })
     await cluster.run(follower.replica.waitFor('caught-up'))
-    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([7, 7])
+    expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([8, 8])
   })
 
   it('supportedClusterVersion is null while a connected member is silent', async () => {
@@ -30,14 +30,14 @@ describe('cluster versions', () => {
 
   it('excludes a member below the minimum version, which never decreases', async () => {
     const { cluster, follower } = await withStoppedFollower()
-    for (const version of [8, 7]) for (const { replica } of cluster.alive) replica.setMinClusterVersion(version)
-    await cluster.restart(follower, { maxClusterVersion: 7 })
+    for (const version of [9, 8]) for (const { replica } of cluster.alive) replica.setMinClusterVersion(version)
+    await cluster.restart(follower, { maxClusterVersion: 8 })
     await cluster.clock.advanceAsync(3000)
     expect(follower.replica.leaderId).toBeNull()
-    expect(() => follower.replica.setMinClusterVersion(8)).toThrow(/at most version 7/)
+    expect(() => follower.replica.setMinClusterVersion(9)).toThrow(/at most version 8/)
   })
 
-  it.each([6, 7.5, LATEST_VERSION + 1])('refuses maxClusterVersion %d', async (maxClusterVersion) => {
+  it.each([7, 8.5, LATEST_VERSION + 1])('refuses maxClusterVersion %d', async (maxClusterVersion) => {
     await expect(TestReplicas.open(1, { maxClusterVersion })).rejects.toMatchObject({ code: 'CONFIG' })
   })
 })

@@ -118,19 +118,10 @@ describe('machineVersion', () => {
     await cluster.close()
   })
 
-  it('keeps out a member that is rolled back to a release without marks', async () => {
-    const { cluster, a, c, deploy, propose, allHave } = await open(SECOND, {}, true)
-    await propose(a, 'new')
-    await allHave('new')
-    await expect(deploy(c, SECOND, { maxClusterVersion: 7 })).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
-    await cluster.close()
-  })
-
-  it('waits for a member that is down, and for one that keeps a rollback of Balsa possible', async () => {
+  it('waits for a member that is down', async () => {
     const { cluster, a, b, c, deploy, propose } = await open(FIRST)
-    await deploy(c, SECOND, { maxClusterVersion: 7 })
     for (const member of [a, b]) await deploy(member, SECOND)
-    await expect(propose(a, 'new')).rejects.toThrow(/maxClusterVersion/)
+    await expect(propose(a, 'new')).rejects.toThrow(/has 1/)
     await cluster.crash(c)
     await expect(propose(a, 'new')).rejects.toThrow(/does not respond/)
     await cluster.close()
@@ -218,14 +209,6 @@ describe('stateFingerprint', () => {
     await propose(a, 'word')
     expect(await cluster.run(reported)).toContain('must return a string')
     expect(await propose(a, 'more')).toMatchObject({ result: 2 })
-    await cluster.close()
-  })
-
-  it('writes no mark while a member keeps a rollback of Balsa possible', async () => {
-    const { cluster, a, propose } = await open(withFingerprint(UNVERSIONED), { maxClusterVersion: 7 })
-    const { index } = await propose(a, 'word')
-    await cluster.clock.advanceAsync(5000)
-    expect(a.replica.status().lastIndex).toBe(index)
     await cluster.close()
   })
 })

@@ -27,10 +27,6 @@ export function versionMark(version: number): Uint8Array {
 export class MachineVersion {
   readonly own: number
   required = 1
-  /** Whether the group is known to have a mark. Every member has then declared that it can read one. */
-  isMarked = false
-  /** Called after `required` has risen. */
-  onRaised: (() => void) | null = null
 
   constructor(own = 1) {
     this.own = own
@@ -51,11 +47,7 @@ export class MachineVersion {
         hint: `The data is intact. Start this member with a program whose machineVersion is at least ${version}.`,
       })
     }
-    this.isMarked = true
-    if (version > this.required) {
-      this.required = version
-      this.onRaised?.()
-    }
+    this.required = Math.max(this.required, version)
     return reader.raw('rest', reader.remaining)
   }
 }

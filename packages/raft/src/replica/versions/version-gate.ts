@@ -5,7 +5,6 @@
 import { BalsaError, messageOf } from '@balsa/util/internal'
 import { describeId } from '../../base/member-names.js'
 import { type MemberId, plainBytes } from '../../base/types.js'
-import { hasRule } from '../../base/version-rules.js'
 import type { Clock, Timer } from '../../ports/clock.js'
 import type { StateMachine } from '../../ports/state-machine.js'
 import type { CallOptions, ProposeOptions } from '../calls/calls.js'
@@ -16,7 +15,7 @@ import type { ResolvedReplicaOptions } from '../options.js'
 import { possibleMembers } from '../peers/peer-versions.js'
 import { type MachineVersion, versionMark } from './machine-version.js'
 
-/** Peer call without arguments. Returns the member's `machineVersion` in decimal, or 0 if it may not read marks. */
+/** Peer call without arguments. Returns the member's `machineVersion` in decimal. */
 const VERSION = 'balsa.machine.version'
 /** In election timeouts: the limit of each step, the pause between a leader's attempts, and a command's wait for a silent member. */
 const PATIENCE = 2
@@ -50,8 +49,7 @@ export class VersionGate {
     this.#parts = parts
     this.#version = driver.applyLoop.version
     this.#patienceMs = PATIENCE * options.core.electionTimeoutMs
-    const declared = hasRule(options.versions.max, 'versionMarks') ? this.#version.own : 0
-    driver.calls.handle(VERSION, () => new TextEncoder().encode(String(declared)))
+    driver.calls.handle(VERSION, () => new TextEncoder().encode(String(this.#version.own)))
   }
 
   /** As leader, raises the version without waiting for a command, which may come only when a member is down. Ends once it is raised. */
@@ -89,9 +87,8 @@ export class VersionGate {
     return needed <= required || driver.core.isWitness ? null : this.#untilRaised(needed, options)
   }
 
-  /** Appends a mark that leaves the version as it is, unless a member may be unable to read it. */
+  /** Appends a mark that leaves the version as it is. */
   async mark(): Promise<void> {
-    if (!this.#version.isMarked && lowest(await this.#survey()) < 1) return
     await this.#parts.submit(versionMark(this.#version.required), { forward: false, timeoutMs: this.#patienceMs })
   }
 
@@ -148,7 +145,7 @@ export class VersionGate {
     const ask = (id: MemberId): Promise<Declared> =>
       calls.call(id, VERSION, new Uint8Array(), { timeoutMs: this.#patienceMs }).then(
         (response) => ({ id, version: Number(new TextDecoder().decode(response)) }),
-        (error: BalsaError) => ({ id, version: error.code === 'UNSUPPORTED' ? 0 : null }),
+        () => ({ id, version: null }),
       )
     return Promise.all(possibleMembers(core).map(ask))
   }
@@ -164,7 +161,4 @@ export class VersionGate {
 
 const lowest = (answers: readonly Declared[]): number => Math.min(...answers.map(({ version }) => version ?? 0))
 
-function describeVersion(version: number | null): string {
-  if (version === null) return 'does not respond'
-  return version === 0 ? 'runs an older release of Balsa, or has a maxClusterVersion below 8' : `has ${version}`
-}
+const describeVersion = (version: number | null): string => (version === null ? 'does not respond' : `has ${version}`)
