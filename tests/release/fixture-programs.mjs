@@ -31,11 +31,21 @@ export async function listing(store, options = {}) {
   const lines = []
   for await (const { key, value, createRevision, modRevision, version, lease } of store.entries({ prefix: '' }, options))
     lines.push(`${printable(key)}=${printable(value)} created ${createRevision} modified ${modRevision} version ${version} lease ${lease}`)
-  return lines.filter((line) => !/^(brief\/|_jobs\/)/.test(line))
+  return lines.filter((line) => !/^(brief\/|_jobs\/|_channels\/)/.test(line))
 }
 
 /** Lists the keys now and at an early revision. */
 export const contents = async (store) => ({ current: await listing(store), early: await listing(store, { revision: 20 }) })
+
+/** Lists the first `count` messages in the history of all channels, as a watch delivers them. */
+export async function messagesOf(store, count) {
+  const messages = []
+  for await (const event of store.watch({ prefix: '_channels/1/' }, { fromRevision: 1 })) {
+    if (event.type === 'put') messages.push(`${event.entry.text()} at ${event.revision}`)
+    if (messages.length === count) break
+  }
+  return messages
+}
 
 /** The state machine of the `Replica` fixtures. It counts the first word of each command. */
 export class Votes {
@@ -54,6 +64,14 @@ export class Votes {
   }
   async restore(chunks) {
     this.counts = new Map(JSON.parse((await text(chunks)) || '[]'))
+  }
+}
+
+/** Its second version, which has a fingerprint. */
+export class VersionedVotes extends Votes {
+  machineVersion = 2
+  stateFingerprint() {
+    return JSON.stringify([...this.counts])
   }
 }
 

@@ -11,6 +11,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { createBrotliDecompress } from 'node:zlib'
+import { crc32, NodeFileSystem } from '@balsa/host'
+import { asIndex, DurableStorage } from '@balsa/raft'
+import { surveyStore } from '@balsa/raft/internal'
 import { root } from '../../scripts/processes.mjs'
 import { succeed } from '../compat/checks.mjs'
 import { BALSACTL } from '../support/local-cluster.mjs'
@@ -23,16 +26,20 @@ export const FIXTURES = /** @satisfies {Record<string, Release[]>} */ ({
   log: RELEASES,
   member: RELEASES,
   cluster: RELEASES,
+  'held-cluster': ['0.11.0'],
   witness: ['0.1.0', '0.3.0', '0.4.0', '0.10.0'],
   hellos: RELEASES.filter((release) => isBefore(release, '0.7.0')),
   'wal-dir': ['0.2.0', '0.3.0', '0.10.0'],
   'etcd-restore': ['0.2.0'],
   store: RELEASES,
+  'shared-entries': ['0.11.0'],
   'small-log': ['0.9.0'],
   'compacted-log': ['0.2.0'],
   'change-buffer': ['0.1.0'],
   'stale-digests': ['0.1.0'],
   replica: RELEASES,
+  'versioned-replica': ['0.11.0'],
+  hosts: ['0.11.0'],
   replicate: releasesSince('0.2.0'),
   'replicate-cluster': releasesSince('0.2.0'),
   'replicate-closed': ['0.3.0'],
@@ -67,6 +74,14 @@ async function unpackInto(release, name, directory) {
 export async function unpack(release, name) {
   const directory = mkdtempSync(join(parent(), `${release}-${name}-`))
   return { directory, expected: await unpackInto(release, name, directory) }
+}
+
+/** Reads the log of a directory from its first entry. @param {string} directory */
+export async function entriesIn(directory) {
+  const options = { fileSystem: new NodeFileSystem(), directory, crc32 }
+  const { identity, configuration, lastIndex } = await surveyStore(options)
+  const storage = await DurableStorage.open({ ...options, identity, initialConfiguration: configuration })
+  return storage.readEntries(asIndex(1), lastIndex, Infinity).finally(() => storage.close())
 }
 
 /** @param {string} file @param {string} dataDir */

@@ -11,7 +11,6 @@ import { fromCondaForge } from '../compat/programs.mjs'
 import { assertAlike, findDifference, seedsUpTo } from '../compat/redis/generated/comparison.mjs'
 import { DIFFERENCES } from '../compat/redis/generated/differences.mjs'
 import { installPackages } from '../compat/redis/generated/sides.mjs'
-import { releasedBuild } from './released-build.mjs'
 
 if (process.env['VALKEY_BIN'] === undefined) await fromCondaForge('valkey-server', 'valkey-server')
 const load = await installPackages()
@@ -30,14 +29,30 @@ test('nearly idle sessions end as with connect-redis', () => assertAlike(setupOf
 
 test('rate limits behave as with Redis', () => assertAlike(setupOf(root), 'limits', seedsUpTo(20)))
 
-// A change to the generator changes what a seed draws. Then look for seeds that show these faults again.
-for (const [fault, seed, type, what] of [
-  ["a cookie's stored date that is a minute off", 3, 'request', 'stored.id0.session.cookie.expires'],
-  ['a save that brings an ended session back', 15, 'useKept', 'stored.id0'],
-])
-  test(`the comparison finds a fault of 0.10.0: ${fault}`, async () => {
-    const difference = await findDifference(setupOf(releasedBuild('0.10.0').root), 'sessions', seed)
-    assert.deepEqual([difference?.plan.steps.at(-1).type, difference?.what], [type, what])
+/** Each makes a faulty session store of the real one. */
+const FAULTS = {
+  'a destroy that deletes nothing': (Store) =>
+    class extends Store {
+      destroy(_id, done) {
+        done?.(null)
+      }
+    },
+  'a save that stores nothing': (Store) =>
+    class extends Store {
+      set(_id, _session, done) {
+        done?.(null)
+      }
+    },
+}
+
+for (const [fault, withFault] of Object.entries(FAULTS))
+  test(`the comparison finds ${fault}`, async () => {
+    const setup = setupOf(root)
+    const faulty = { ExpressSessionStore: withFault(setup.loadBalsa('express-session').ExpressSessionStore) }
+    const loadBalsa = (name) => (name === 'express-session' ? faulty : setup.loadBalsa(name))
+    let difference = null
+    for (const seed of seedsUpTo(40)) difference ??= await findDifference({ ...setup, loadBalsa }, 'sessions', seed)
+    assert.match(difference?.what ?? 'no difference', /^stored\./)
   })
 
 test('the manual states each difference that the comparison allows', () => {

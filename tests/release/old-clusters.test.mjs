@@ -8,7 +8,7 @@ import { OLDEST_SERVED_VERSION } from '@balsa/raft/internal'
 import { connect } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { HOST } from '../support/ports.mjs'
-import { contents, using } from './fixture-programs.mjs'
+import { contents, LASTING_MS, using } from './fixture-programs.mjs'
 import { FIXTURES, unpack } from './fixtures.mjs'
 import { clusterOn, startUpgraded } from './support.mjs'
 
@@ -42,6 +42,25 @@ describe('a cluster whose members have different logs', { concurrency: 2 }, () =
       for (const member of cluster.members) assert.deepEqual(await using(connectTo(member), contents), expected.committed)
     })
 
+  for (const release of FIXTURES['held-cluster'])
+    test(`${release}: a cluster that was held at version 7 is refused with that limit, and opens without it`, async (t) => {
+      const { directory, expected } = await unpack(release, 'held-cluster')
+      assert.equal(expected.clusterVersion, 7)
+      const cluster = await clusterOn(t, directory, { flags })
+      const [follower, behind] = [expected.follower, expected.behind].map((name) => cluster.member(name))
+      await cluster.start(Object.assign(follower, { flags: ['--max-cluster-version=7'] }))
+      await until(async () => follower.child === null && /Remove it first/.test(await cluster.logTail(follower, 20)), {
+        what: 'the refusal',
+      })
+      follower.flags = []
+      await startUpgraded(cluster, [follower, behind], OLDEST_SERVED_VERSION)
+      await startUpgraded(cluster)
+      await assertAgree(cluster, cluster.members)
+      for (const member of cluster.members) assert.deepEqual(await using(connectTo(member), contents), expected.committed)
+      const { remainingMs } = await using(connectTo(behind), (store) => store.getWithTtl('lasting/2'))
+      assert.ok(remainingMs > LASTING_MS / 2 && remainingMs <= LASTING_MS, `${remainingMs} ms left`)
+    })
+
   for (const release of FIXTURES.witness)
     test(`${release}: a witness still votes`, async (t) => {
       const { directory, expected } = await unpack(release, 'witness')
@@ -66,12 +85,12 @@ function responseTo(hello, port) {
 }
 
 for (const release of FIXTURES.hellos)
-  test(`${release}: a peer and a client are told how to upgrade`, { timeout: 120_000 }, async (t) => {
+  test(`${release}: a peer is not admitted, and a client is told to upgrade`, { timeout: 120_000 }, async (t) => {
     const { directory, expected } = await unpack(release, 'hellos')
     const cluster = await clusterOn(t, directory, { size: 2 })
     const member = cluster.member('n2')
     await cluster.start(member)
     await until(() => cluster.status(member).then((status) => status?.term), { what: 'the member to open its directory' })
-    assert.match(await responseTo(expected.peer, member.peerPort), /too old for a rolling upgrade: stop all members/)
+    assert.equal(await responseTo(expected.peer, member.peerPort), '')
     assert.match(await responseTo(expected.client, member.clientPort), /upgrade the client/)
   })

@@ -6,7 +6,7 @@ import { describe, test } from 'node:test'
 import { cloneState, openStore, Replica, replicate } from 'balsa'
 import { until } from '../support/local-cluster.mjs'
 import { HOST, pickPort } from '../support/ports.mjs'
-import { COUNTING_MIGRATION, seededShop, shop, SILENT, TILL_COMMANDS, using, Votes } from './fixture-programs.mjs'
+import { COUNTING_MIGRATION, seededShop, shop, SILENT, TILL_COMMANDS, using, VersionedVotes, Votes } from './fixture-programs.mjs'
 import { FIXTURES, restoreBackup, unpack } from './fixtures.mjs'
 import { isBefore } from './released-build.mjs'
 
@@ -63,6 +63,20 @@ describe('state machines', { concurrency: 4 }, () => {
             assert.equal((await replica.propose(Buffer.from('bob'))).result, expected.bob + added)
             assert.equal(await replica.read('ada'), expected.ada)
           })
+      }
+    })
+
+  for (const release of FIXTURES['versioned-replica'])
+    test(`${release}: a killed Replica and its backup still require their machineVersion`, async () => {
+      const { directory, expected } = await unpack(release, 'versioned-replica')
+      for (const dataDir of await dataDirsOf(directory, true)) {
+        const options = { ...(await placeOf(dataDir)), exactlyOnce: true, logger: SILENT }
+        await assert.rejects(Replica.open({ ...options, stateMachine: new Votes() }), { code: 'NEWER_VERSION' })
+        await using(Replica.open({ ...options, stateMachine: new VersionedVotes() }), async (replica) => {
+          assert.equal((await replica.propose(Buffer.from('bob'))).result, expected.bob + 1)
+          assert.equal(await replica.read('ada'), expected.ada)
+          assert.equal(replica.status().machineVersion, 2)
+        })
       }
     })
 

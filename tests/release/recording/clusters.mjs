@@ -4,7 +4,8 @@ import { once } from 'node:events'
 import { readdirSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { sleep, until } from '../../support/local-cluster.mjs'
-import { contents, using } from '../fixture-programs.mjs'
+import { contents, LASTING_MS, using } from '../fixture-programs.mjs'
+import { clusterVersionOf } from '../released-build.mjs'
 import { fill, hasText, UNAPPLIED } from './keys.mjs'
 import { balsactl, restart, startOld } from './members.mjs'
 
@@ -15,8 +16,8 @@ const hasFirstSegment = ({ dataDir }) => readdirSync(dataDir).some((name) => nam
  * Three killed members. `behind` lacks entries that the others have deleted. `follower` has all committed entries, and `leader` one more,
  * which was never acknowledged.
  */
-export async function cluster(old) {
-  const three = await startOld(old, { flags: ['--max-log-bytes=65536'] })
+export async function cluster(old, flags = []) {
+  const three = await startOld(old, { flags: ['--max-log-bytes=65536', ...flags] })
   const leader = await until(() => three.leader(), { what: 'a leader' })
   const [follower, behind] = three.members.filter((each) => each !== leader)
   const store = await old.balsa.connect({ endpoints: [leader.endpoint], deadlineMs: 60_000 })
@@ -28,15 +29,20 @@ export async function cluster(old) {
     return !hasFirstSegment(leader) && !hasFirstSegment(follower)
   }
   await until(isCompacted, { what: 'log compaction', timeoutMs: 180_000, intervalMs: 200 })
+  if (old.isAtLeast('0.11.0')) await Promise.all([1, 2, 3].map((at) => store.put(`lasting/${at}`, 'v', { ttlMs: LASTING_MS })))
   await store.put('last', UNAPPLIED)
+  const { clusterVersion } = await three.status(leader)
   const committed = await contents(store)
   await three.kill(follower)
   store.put('uncommitted', UNCOMMITTED).catch(() => undefined)
   await until(() => hasText(leader.dataDir, UNCOMMITTED), { what: 'the uncommitted entry' })
   await three.kill(leader)
   assert.ok(hasText(follower.dataDir, UNAPPLIED) && !hasText(follower.dataDir, UNCOMMITTED))
-  return { committed, leader: leader.name, follower: follower.name, behind: behind.name }
+  return { committed, clusterVersion, leader: leader.name, follower: follower.name, behind: behind.name }
 }
+
+/** The same, held at the cluster version before the release's own. */
+export const held = (old) => cluster(old, [`--max-cluster-version=${clusterVersionOf(old.release) - 1}`])
 
 /** Two killed members and their witness, n3. */
 export async function witness(old) {

@@ -33,7 +33,45 @@ function laterCommands({ below, index, version, stamp, key, value }) {
   return commands
 }
 
-function commandOf({ PLAIN_RANGE }, below, index, version) {
+/** A worker's lease, registration or claim, or a job's token that a claim can move. */
+function workerCommand({ below, stamp, value }) {
+  const lease = (0x2ba16n << 44n) + BigInt(below(3))
+  const [todo, working, worker] = ['todo', 'working', 'worker'].map((folder) => `_jobs/1/q/${folder}/`)
+  const job = below(3)
+  const put = (name, id = 0n) => ({ type: 'put', key: Buffer.from(name), value, lease: id, previous: false })
+  const removal = { type: 'delete', key: Buffer.from(todo + job), rangeEnd: NONE, previous: false }
+  const success = [[put(todo + job)], [removal, put(working + job)], [put(worker + job, lease)], [put(worker + job, 1n)]][below(6)]
+  return success === undefined
+    ? { type: 'leaseGrant', stamp, lease, ttlMs: 5000 }
+    : { type: 'txn', stamp, txn: { compares: [], success, failure: [] } }
+}
+
+/** The commands of cluster version 8. */
+function sharedCommands({ packMessages }, parts) {
+  const { below, index, stamp, key, value } = parts
+  const term = termOf(index)
+  const leases = [1 + below(3), 1 + below(40)].map(BigInt)
+  const touch = { type: 'put', key: key(below(5)), value: null, lease: 0n, previous: false, ttlMs: 1 + below(9000) }
+  const writes = [
+    { type: 'put', key: key(below(5)), value, ttlMs: 1 + below(5000) },
+    { type: 'increment', key: key(900 + below(5)), by: 1, ttlMs: 0 },
+    { type: 'delete', key: key() },
+    { type: 'txn', txn: { compares: [], success: [touch], failure: [] } },
+    { type: 'put', key: Buffer.from('_channels/1/news'), value: packMessages([Buffer.from('1'), Buffer.from('2')]) },
+  ]
+  return [
+    { type: 'batch', stamp: stamp && { ...stamp, isOrdered: true }, writes: writes.map((write) => ({ ...write, stamp: null })) },
+    { type: 'wallClock', term, offsetMs: 1e12 + 100 * index },
+    { type: 'leaseRenewals', leases },
+    { type: 'closeLeases', term, leases: leases.map((lease) => ({ lease, renewedAtMs: below(40 * index) })) },
+    { type: 'space', full: below(3) === 0 },
+    workerCommand(parts),
+    workerCommand(parts),
+    workerCommand(parts),
+  ]
+}
+
+function commandOf(kv, below, index, version) {
   const key = (at = below(900)) => Buffer.from(`k${at}`)
   const [lease, value] = [BigInt(below(4) === 0 ? below(40) : below(4)), new Uint8Array(below(20))]
   const stamp = below(4) === 0 ? stampOf(below, index, version) : null
@@ -54,15 +92,16 @@ function commandOf({ PLAIN_RANGE }, below, index, version) {
     { type: 'leaseRevoke', stamp, lease },
     { type: 'compact', stamp, revision: below(index / 4) },
     txn([put(key()), { type: 'delete', ...range, previous: false }]),
-    txn([put(key()), { type: 'range', request: { ...PLAIN_RANGE, ...range, sortTarget: 'version', limit: 3 } }]),
+    txn([put(key()), { type: 'range', request: { ...kv.PLAIN_RANGE, ...range, sortTarget: 'version', limit: 3 } }]),
     ...laterCommands({ below, index, version, stamp, key, value }),
+    ...(version >= 8 ? sharedCommands(kv, { below, index, stamp, key, value }) : []),
   ]
   return commands[below(commands.length + 1)] ?? { type: 'advance' }
 }
 
 /** Writes the commands one after another into `commands`. Each listed entry gives the length of its command. */
-export async function log({ root, release }) {
-  const kv = await import(join(root, 'packages/kv/dist/index.js'))
+export async function log({ root, release, isAtLeast }) {
+  const kv = await import(join(root, isAtLeast('0.11.0') ? 'packages/machine/dist/internal/index.js' : 'packages/kv/dist/index.js'))
   const { SeededRandom } = await import(join(root, 'packages/raft/dist/index.js'))
   const [version, machine] = [clusterVersionOf(release), new kv.KvStateMachine()]
   const random = new SeededRandom(Number(release.split('.')[1]))

@@ -17,12 +17,14 @@ const WRITER = fileURLToPath(new URL('write.mjs', import.meta.url))
 /** Sockets, the members' output, and the disk reserve, which is megabytes of random bytes. */
 const LEFT_OUT = ['*.sock', 'n[0-9].log', 'spare-0.tmp'].map((pattern) => `--exclude=${pattern}`)
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 6, [constants.BROTLI_PARAM_LGWIN]: 24 } }
+/** The recorded clusters run on loopback without a secret. */
+const env = { ...process.env, BALSA_INSECURE: 'true', BALSA_SECRET: '' }
 
 async function record(release, name) {
   releasedBuild(release)
   const directory = mkdtempSync(join(tmpdir(), 'balsa-recording-'))
   try {
-    const { signal } = spawnSync(process.execPath, [WRITER, release, name], { cwd: directory, stdio: 'inherit' })
+    const { signal } = spawnSync(process.execPath, [WRITER, release, name], { cwd: directory, stdio: 'inherit', env })
     assert.equal(signal, 'SIGKILL', `${release} did not write ${name}`)
     const archive = archiveOf(release, name)
     mkdirSync(dirname(archive), { recursive: true })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { until } from '../../support/local-cluster.mjs'
-import { COUNTING_MIGRATION, seededShop, shop, SILENT, TILL_COMMANDS, using, Votes } from '../fixture-programs.mjs'
+import { COUNTING_MIGRATION, seededShop, shop, SILENT, TILL_COMMANDS, using, VersionedVotes, Votes } from '../fixture-programs.mjs'
 import { BASE_PORT } from './members.mjs'
 
 const membersOf = (ids, port = BASE_PORT) => Object.fromEntries(ids.map((id, at) => [id, `127.0.0.1:${port + at}`]))
@@ -12,8 +12,8 @@ const PADDING = 'x'.repeat(50_000)
 const hasSnapshot = (dataDir) => readdirSync(dataDir).some((name) => /^snap.*\.(snap|\w+)$/.test(name) && !name.endsWith('.tmp'))
 
 /** A killed `Replica` with a snapshot and later entries, and a backup of its last state. */
-export async function replica(old) {
-  const options = { id: 'a', members: membersOf(['a']), dataDir: 'data', stateMachine: new Votes(), snapshots: SMALL_LOG }
+export async function replica(old, stateMachine = new Votes()) {
+  const options = { id: 'a', members: membersOf(['a']), dataDir: 'data', stateMachine, snapshots: SMALL_LOG }
   const opened = await old.balsa.Replica.open({ ...options, ...(old.isAtLeast('0.2.0') ? { exactlyOnce: true } : {}) })
   await until(() => opened.status().role === 'leader', { what: 'a leader' })
   await until(() => opened.propose(Buffer.from(`ada ${PADDING}`)).then(() => hasSnapshot('data')), { what: 'a snapshot' })
@@ -21,6 +21,9 @@ export async function replica(old) {
   if (old.isAtLeast('0.8.0')) await opened.backup('backup')
   return { ada: await opened.read('ada'), bob: await opened.read('bob') }
 }
+
+/** The same at `machineVersion` 2, so that its snapshot and its backup begin with a version mark. */
+export const versioned = (old) => replica(old, new VersionedVotes())
 
 /** Sells before and after a snapshot. */
 async function trade(app, dataDir) {

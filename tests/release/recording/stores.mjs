@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { Keyv } from 'keyv'
+import { listen, send } from '../../compat/redis/generated/http.mjs'
 import { writeForSalvage } from '../../process/salvage-source.mjs'
 import { until } from '../../support/local-cluster.mjs'
 import { BRIEF_MS, contents, LASTING_MS, using } from '../fixture-programs.mjs'
@@ -25,7 +26,9 @@ async function addVisits(old, opened) {
   for (const [library, create] of Object.entries(SESSION_APPLICATIONS)) {
     const { headers } = await requestOnce(create(adaptersOf(old), opened), '/add')
     cookies[library] = headers['set-cookie'][0].split(';')[0]
-    for (let count = 0; count < 3; count++) await requestOnce(LIMITED_APPLICATIONS[library](adaptersOf(old), opened), '/')
+    const server = await listen(LIMITED_APPLICATIONS[library](adaptersOf(old), opened))
+    for (let count = 0; count < 3; count++) await send(server, '/', {})
+    await server.close()
   }
   return cookies
 }

@@ -3,26 +3,32 @@ import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { isBefore, releasedBuild } from '../released-build.mjs'
 import * as clusters from './clusters.mjs'
+import { killedHosts } from './hosts.ts'
 import * as lmdb from './lmdb.mjs'
 import { log } from './log.mjs'
 import * as members from './members.mjs'
 import * as replicas from './replicas.mjs'
+import { sharedEntries } from './shared-entries.ts'
 import * as stores from './stores.mjs'
 
 const WRITERS = {
   log,
   member: members.member,
   cluster: clusters.cluster,
+  'held-cluster': clusters.held,
   witness: clusters.witness,
   hellos: clusters.hellos,
   'wal-dir': members.walDir,
   'etcd-restore': members.etcdRestore,
   store: stores.store,
+  'shared-entries': sharedEntries,
   'small-log': stores.smallLog,
   'compacted-log': stores.compactedLog,
   'change-buffer': lmdb.changeBuffer,
   'stale-digests': lmdb.staleDigests,
   replica: replicas.replica,
+  'versioned-replica': replicas.versioned,
+  hosts: killedHosts,
   replicate: replicas.single,
   'replicate-cluster': replicas.cluster,
   'replicate-closed': replicas.closed,
