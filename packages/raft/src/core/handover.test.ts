@@ -130,8 +130,10 @@ describe('preferred leaders', () => {
 it.each([
   { respondsDuringSurvey: true, targets: [] },
   { respondsDuringSurvey: false, targets: [2] },
-])('hands over to $targets for a silent member that only a peer has reached (responded meanwhile: $respondsDuringSurvey)', (given) => {
+  { respondsDuringSurvey: false, targets: [2], ignoresSlowness: true },
+])('hands over to $targets for a silent member that only a peer has reached (%j)', (given) => {
   const node = new IsolatedCore({ checkQuorum: false }).lead()
+  if (given.ignoresSlowness === true) node.core.setCoolDown(null)
   const respond = (id: number): void => node.receive({ ...heartbeatAnswer(id, node.core.term), health: 'healthy' } as Message)
   const pass = (ms: number): void => {
     for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 50) {

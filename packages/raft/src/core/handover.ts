@@ -107,8 +107,7 @@ function betterLeader(state: CoreState, leadership: Leadership, survey: Survey |
     const by = advantageOf(peer, own)
     if (by === null || !peer.isCurrent || (by === 'reach' && !isSurveyOver)) return false
     const urgency = urgencyOf(own, by)
-    const isNeeded = urgency === 'outage' || (peer.hasSpace && !own.hasSpace)
-    const isWanted = isNeeded || (state.prefersBetterLeaders && !(urgency === 'preference' && isSendingState))
+    const isWanted = urgency !== 'preference' || (state.prefersBetterLeaders && !isSendingState)
     return isWanted && state.backoff.permits(peer.id, urgency, state.nowMs) && wouldWin(state, leadership, survey?.reports.get(peer.id))
   }
   const successor = pickSuccessor(peerStandings(state, leadership, survey).filter(isEligible), own)
