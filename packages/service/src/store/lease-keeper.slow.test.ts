@@ -336,3 +336,24 @@ describe('an open lease', () => {
     expect(await scene.lateMs(others, 2n)).toBeLessThan(2000)
   })
 })
+
+it("a follower's renewal reports a revision that the follower has applied", async () => {
+  const scene = await Scene.start()
+  const { cluster, leader, follower } = scene
+  await scene.hold(follower, 3)
+  const put = { type: 'put', stamp: null, key: KEY, value: KEY } as const
+  const write = async (): Promise<void> => {
+    for (let count = 0; count < 100; count++) await leader.service.store.execute(put, cluster.deadline)
+  }
+  const revisionsAhead: number[] = []
+  const renew = async (): Promise<void> => {
+    for (let count = 0; count < 20; count++) {
+      const result = await follower.service.store.execute({ type: 'leaseKeepAlive', stamp: null, lease: LEASE }, cluster.deadline)
+      if (result.type === 'leaseKept') revisionsAhead.push(result.revision - follower.machine.revision)
+    }
+  }
+  const release = holdSyncs(follower)
+  await cluster.run(Promise.all([write(), renew()]))
+  release()
+  expect(revisionsAhead).toEqual(Array(20).fill(0))
+})

@@ -129,7 +129,9 @@ export class LeaseRenewals {
     const call = this.#within(1, latestDeadlineMs(batch))
     const asked =
       this.#settings.replica.role === 'leader' ? this.#keeper.renew(renewals, call) : this.#ask(RENEW, renewals, writeRenewal, call)
-    const { revision, timesMs } = await asked.catch((): LeaseTimes => ({ revision: 0, timesMs: [] }))
+    const { timesMs } = await asked.catch((): LeaseTimes => ({ revision: 0, timesMs: [] }))
+    // Not the leader's revision: this member must be able to serve a read at the one that it reports.
+    const { revision } = this.#settings.machine
     batch.forEach((pending, at) => {
       const ttlMs = timesMs[at] ?? 0
       if (ttlMs === 0) this.#toLog.add(pending)
