@@ -13,7 +13,7 @@ import {
 } from '@balsa/raft/internal'
 import { sameAddress } from '../net/same-address.js'
 import { randomId, TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
-import { aloneAfterMs } from './own-directory.js'
+import { aloneAfterMs, isReachable } from './own-directory.js'
 import { emptyJson, type PeerAccess, PROBE_TIMEOUT_MS, probePeer, probesOn, viewJson } from './peer-probes.js'
 import type { Place } from './place.js'
 
@@ -33,7 +33,7 @@ interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'fileSystem' | 'cl
 export function networkOf(plan: NetworkPlan): MemberNetwork {
   const { getMembers } = probesOn(plan.access)
   return {
-    aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, plan.address),
+    aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, plan.place.keepsOptions === true || isReachable(plan.address)),
     probe: (address) => probePeer(getMembers(address, PROBE_TIMEOUT_MS)),
     createTransport(parts) {
       const transport = new MemberTransport(plan, parts)

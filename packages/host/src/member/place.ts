@@ -28,6 +28,8 @@ export interface Place extends StartingPoint {
   readonly list?: MemberList | undefined
   /** The peer addresses that the members named by `--join` dial. They count as given, like those of a list. */
   readonly joinedAddresses?: readonly string[]
+  /** Whether the member keeps its options while its cluster grows, as `balsad` does with etcd's flags. */
+  readonly keepsOptions?: boolean
   /** Called if the member dials no address in its log. */
   readonly onObstacle?: (obstacle: Obstacle) => void
   /** If present, the member must send nothing to its peers until this resolves. */

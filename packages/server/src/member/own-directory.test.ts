@@ -18,18 +18,18 @@ describe('a member that is the only one in its configuration', () => {
   const bootstrapped = directory(options(`http://${reachable}`))
 
   it('makes a sole member wait for former peers before it leads, but only while its log is empty', () => {
-    expect(aloneAfterMs(bootstrapped, met(), reachable)).toBeGreaterThan(2000)
-    expect(aloneAfterMs(directory(options(`http://${reachable}`), asIndex(1)), met(), reachable)).toBe(0)
+    expect(aloneAfterMs(bootstrapped, met(), true)).toBeGreaterThan(2000)
+    expect(aloneAfterMs(directory(options(`http://${reachable}`), asIndex(1)), met(), true)).toBe(0)
   })
 
-  it.each(['127.0.0.1:2380', 'localhost:2380', '[::1]:2380'])('does not make a sole member wait at the local address %s', (address) => {
-    expect(aloneAfterMs(bootstrapped, met(), address)).toBe(0)
+  it('does not make a sole member wait if its cluster cannot have grown', () => {
+    expect(aloneAfterMs(bootstrapped, met(), false)).toBe(0)
   })
 
   it('makes a sole member wait even on loopback if it has met a peer that is not in its configuration', () => {
     const local = options('http://127.0.0.1:2380')
     const log = directory(local, asIndex(9))
-    expect(aloneAfterMs(log, met(asMemberId(7)), '127.0.0.1:2380')).toBeGreaterThan(2000)
-    expect(aloneAfterMs(log, met(local.memberId), '127.0.0.1:2380')).toBe(0)
+    expect(aloneAfterMs(log, met(asMemberId(7)), false)).toBeGreaterThan(2000)
+    expect(aloneAfterMs(log, met(local.memberId), false)).toBe(0)
   })
 })
