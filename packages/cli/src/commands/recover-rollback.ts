@@ -3,7 +3,7 @@ import { crc32, NodeFileSystem } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
 import { acceptRollback, readIdentity } from '@balsa/raft/internal'
 import { formatId } from '@balsa/server'
-import { escapeControl } from '@balsa/server/internal'
+import { escapeControl, writeRevisionFloor } from '@balsa/server/internal'
 import { requireMember } from '../stopped-member.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
 import { commonOptions } from '../options.js'
@@ -14,7 +14,7 @@ import type { RecoverFlags } from './recover-flags.js'
 const fileSystem = new NodeFileSystem()
 
 const NEXT = `Do this for every member, then start all of them as before. They elect a leader once every voter runs.
-The cluster continues from the newest copy. Writes after that copy are lost.
+The cluster continues from the newest copy. Writes after that copy are lost, and a store's revision jumps.
 `
 
 /** Accepts the rollback in directories that the caller has locked. This deletes no data, so it asks for no confirmation. */
@@ -25,10 +25,16 @@ export async function recoverRollback(directories: readonly string[], flags: Rec
   if (flags.yes !== undefined && flags.yes !== clusterId)
     throw new UsageError(`--yes must be the id of the cluster, ${clusterId}; nothing was changed`)
   const accepted = flags.dryRun !== true
-  if (accepted) for (const directory of directories) await acceptRollback({ fileSystem, directory, crc32 })
+  if (accepted) for (const directory of directories) await accept(directory)
   const summary = `${accepted ? 'Accepted' : 'Would accept'} the rollback of cluster ${clusterId} in ${escapeControl(directories.join(', '))}.`
   await io.out(commonOptions(flags, io).output === 'json' ? json({ clusterId, directories, accepted }) : `${summary}\n${NEXT}`)
   return EXIT.ok
+}
+
+async function accept(directory: string): Promise<void> {
+  // Only a store has revisions. Write this first, so that an interrupted command cannot let the member start without it.
+  if (await fileSystem.exists(`${directory}/tables`)) await writeRevisionFloor(fileSystem, directory, Date.now())
+  await acceptRollback({ fileSystem, directory, crc32 })
 }
 
 async function commonCluster(directories: readonly string[]): Promise<string> {

@@ -20,7 +20,7 @@ const OPEN_TO_OTHERS = 0o077
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const OWN_ENTRY =
-  /^(?:(?:applied|former-addresses|identity|kind|other-cluster|peers|peer-positions)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
+  /^(?:(?:applied|former-addresses|identity|kind|other-cluster|peers|peer-positions|revision-floor)(?:\.tmp|\.damaged)?|tables|store-\d+(?:\.damaged)?|(?:wal|snap(?:shot)?|lock)-[\da-f]+(?:[-.].*)?)$/
 const VOLUME_ENTRY =
   /^(?:lost\+found|\.(?:gitignore|snapshots?|zfs|DS_Store|fseventsd|Trashes|Spotlight-V100)|System Volume Information|\$RECYCLE\.BIN)$/
 

@@ -34,7 +34,7 @@ interface Variants {
   readonly expiringPut: CommandOf<'put'>
   readonly windowIncrement: CommandOf<'increment'>
   readonly restoredEpoch: CommandOf<'epoch'>
-  readonly retentionEpoch: CommandOf<'epoch'>
+  readonly extendedEpoch: CommandOf<'epoch'>
 }
 
 type CommandOf<Type extends Command['type']> = Command & { readonly type: Type }
@@ -348,12 +348,12 @@ const KINDS: Kinds = {
     },
     read: (reader) => ({ ...readEpoch(reader), clockRevision: reader.varint('clockRevision') }),
   },
-  retentionEpoch: {
+  extendedEpoch: {
     number: 33,
     version: RULE_VERSIONS.recordedRetention,
     isStamped: false,
-    write: writeRetentionEpoch,
-    read: readRetentionEpoch,
+    write: writeExtendedEpoch,
+    read: readExtendedEpoch,
   },
 }
 
@@ -365,7 +365,7 @@ function readLeases<Item>(reader: ByteReader, readItem: () => Item): Item[] {
 
 export function kindOf(command: Command): CommandKind {
   if (command.type === 'put') return command.ttlMs === undefined ? KINDS.put : KINDS.expiringPut
-  if (command.type === 'epoch' && (command.retention !== undefined || command.isLimitSet === true)) return KINDS.retentionEpoch
+  if (command.type === 'epoch' && (epochFlagsOf(command) & ~EpochFlag.clockRevision) !== 0) return KINDS.extendedEpoch
   if (command.type === 'epoch') return command.clockRevision === undefined ? KINDS.epoch : KINDS.restoredEpoch
   return command.type === 'increment' && command.isWindow === true ? KINDS.windowIncrement : KINDS[command.type]
 }
@@ -397,30 +397,34 @@ function readEpoch(reader: ByteReader): CommandOf<'epoch'> {
   }
 }
 
-const EpochFlag = { isLimitSet: 1, retention: 2, clockRevision: 4 } as const
+const EpochFlag = { isLimitSet: 1, retention: 2, clockRevision: 4, revisionFloor: 8 } as const
 
-/** `epoch | u8 flags | [retention] | [varint clockRevision]` */
-function writeRetentionEpoch(writer: ByteWriter, command: CommandOf<'epoch'>): void {
-  const { isLimitSet = false, retention, clockRevision } = command
+const epochFlagsOf = ({ isLimitSet = false, retention, clockRevision, revisionFloor }: CommandOf<'epoch'>): number =>
+  (isLimitSet ? EpochFlag.isLimitSet : 0) |
+  (retention === undefined ? 0 : EpochFlag.retention) |
+  (clockRevision === undefined ? 0 : EpochFlag.clockRevision) |
+  (revisionFloor === undefined ? 0 : EpochFlag.revisionFloor)
+
+/** `epoch | u8 flags | [retention] | [varint clockRevision] | [varint revisionFloor]` */
+function writeExtendedEpoch(writer: ByteWriter, command: CommandOf<'epoch'>): void {
+  const { retention, clockRevision, revisionFloor } = command
   writeEpoch(writer, command)
-  writer.u8(
-    (isLimitSet ? EpochFlag.isLimitSet : 0) |
-      (retention === undefined ? 0 : EpochFlag.retention) |
-      (clockRevision === undefined ? 0 : EpochFlag.clockRevision),
-  )
+  writer.u8(epochFlagsOf(command))
   if (retention !== undefined) writeRetention(writer, retention)
   if (clockRevision !== undefined) writer.varint(clockRevision)
+  if (revisionFloor !== undefined) writer.varint(revisionFloor)
 }
 
-function readRetentionEpoch(reader: ByteReader): CommandOf<'epoch'> {
+function readExtendedEpoch(reader: ByteReader): CommandOf<'epoch'> {
   const epoch = readEpoch(reader)
   const flags = reader.u8('flags')
-  if (flags >= 2 * EpochFlag.clockRevision || (flags & ~EpochFlag.clockRevision) === 0) reader.fail('flags', `${flags} is not valid`)
+  if (flags >= 2 * EpochFlag.revisionFloor || (flags & ~EpochFlag.clockRevision) === 0) reader.fail('flags', `${flags} is not valid`)
   return {
     ...epoch,
     ...((flags & EpochFlag.isLimitSet) !== 0 && { isLimitSet: true }),
     ...((flags & EpochFlag.retention) !== 0 && { retention: readRetention(reader) }),
     ...((flags & EpochFlag.clockRevision) !== 0 && { clockRevision: reader.varint('clockRevision') }),
+    ...((flags & EpochFlag.revisionFloor) !== 0 && { revisionFloor: reader.varint('revisionFloor') }),
   }
 }
 

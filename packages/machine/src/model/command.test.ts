@@ -118,6 +118,7 @@ const FIELDS: FieldsOf<Command> = {
       restarted: fc.boolean(),
       clockRevision: natural,
       isLimitSet: fc.constant(true),
+      revisionFloor: natural,
       retention,
     },
     { requiredKeys: ['clusterVersion', 'id', 'maxHistoryBytes', 'restarted'] },

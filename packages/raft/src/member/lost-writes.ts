@@ -12,10 +12,18 @@ interface CheckedLog {
 
 /**
  * Checks a starting member. Call this before the replica opens, which would overwrite the record.
+ * `stateIndex` is the index that the state machine holds in its own files.
  * @throws DATA_DIRECTORY
  */
-export function refuseLostWrites(record: AppliedRecordOptions, id: MemberId, recovered: Storage['recovered']): Promise<void> {
+export async function refuseLostWrites(
+  record: AppliedRecordOptions,
+  id: MemberId,
+  recovered: Storage['recovered'],
+  stateIndex: number,
+): Promise<void> {
   const { lastIndex, voteFloor, configurations, baseConfiguration } = recovered
+  // Accepting the loss would not help then. The replica refuses such a state, with the advice to salvage it.
+  if (stateIndex > lastIndex) return
   const configuration = configurations.at(-1)?.configuration ?? baseConfiguration
   return checkLog(record, id, { lastIndex, configuration, wasReset: voteFloor !== undefined })
 }

@@ -6,6 +6,7 @@ export { withScratchTables, writeEtcdSnapshot } from '../base/etcd-snapshot/expo
 export { createLogger, escapeControl, escapeJson } from '../base/logger.js'
 export { collectGauges, storeSources } from '../base/metrics/collect.js'
 export { createMemberMetrics } from '../base/metrics/member-metrics.js'
+export { writeRevisionFloor } from '../base/revision-floor.js'
 export { memberNameFault, parseConfig, type ServerConfig } from '../config/config.js'
 export { describeFlags, FLAG_NAMES } from '../config/flags.js'
 export { IS_OUT_OF_SPACE } from '../member/member.js'

@@ -31,6 +31,7 @@ import {
 } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica, type VersionLimit } from '@balsa/service/internal'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
+import { readRevisionFloor } from '../base/revision-floor.js'
 import {
   advertisedClientAddress,
   advertisedPeerAddress,
@@ -92,6 +93,8 @@ export interface Parts extends MemberHost {
   readonly transport: MemberTransport | undefined
   readonly lateHeartbeats: LateHeartbeats
   readonly hooks: ReplicaHooks
+  /** 0 unless a rollback of this directory was accepted. */
+  readonly revisionFloor: number
   readonly peersUp: ReadonlySet<MemberId>
 }
 
@@ -193,6 +196,7 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
       'the heap limit is below 256 MB, which large commands can exhaust; set --max-old-space-size=256 or more in NODE_OPTIONS',
     )
   const settings = { clock, crc32, maxClusterVersion, maxReadHeapBytes: heapBytes / 4 }
+  const revisionFloor = await readRevisionFloor(options.fileSystem ?? host.fileSystem, host.directory)
   // Open the tables before the log, so that a state written by a newer release is refused first.
   const tables =
     options.stateMachine === undefined ? { backend: await openMemberTables(host, context, metrics, host.replayEntries) } : undefined
@@ -213,6 +217,7 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
     replica,
     transport: newest.transport,
     hooks,
+    revisionFloor,
     peersUp: replica[CONNECTED],
     lateHeartbeats,
   }
