@@ -37,14 +37,14 @@ for (const memberIsOld of [true, false]) {
   })
 }
 
-test(`a subscriber of ${PREVIOUS} gets each message of a shared put once, also across a reconnect`, async (context) => {
+test(`a subscriber gets each message of a shared put of ${PREVIOUS} once, also across a reconnect`, async (context) => {
   /** @type {typeof current} */
   const previous = await import(pathToFileURL(releasedBuild().index).href)
   const { directory, members: all } = await appDirectory(context)
   const access = { members: { a: all.a }, secret: 's'.repeat(32), deadlineMs: 60_000 }
-  const open = () => current.openStore({ ...access, dataDir: join(directory, 'a'), id: 'a' })
+  const open = () => previous.openStore({ ...access, dataDir: join(directory, 'a'), id: 'a' })
   let member = await open()
-  const client = await previous.connect(access)
+  const client = await current.connect(access)
   try {
     const messages = await client.channel('c').subscribe({ signal: AbortSignal.timeout(60_000) })
     let sent = 0

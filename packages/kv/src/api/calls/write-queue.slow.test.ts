@@ -3,6 +3,7 @@ import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/r
 import { describe, expect, it } from 'vitest'
 import { keyFromString, keyToString } from '../../../../machine/src/backend/byte-string.js'
 import { KvStateMachine } from '../../../../machine/src/machine/kv-state-machine.js'
+import { MAX_CLUSTER_VERSION } from '../../../../machine/src/model/cluster-version.js'
 import { type Command, decodeCommand, encodeCommand } from '../../../../machine/src/model/command.js'
 import type { CommandResult } from '../../../../machine/src/model/result.js'
 import { EmbeddedStore } from '../../store/embedded-store.js'
@@ -11,7 +12,7 @@ import { EmbeddedStore } from '../../store/embedded-store.js'
 type Route = number | 'refused' | 'unknown' | 'lost'
 
 /** Creates a store over a real state machine. `script.route` decides the delay or failure of each proposal. */
-async function setup(clusterVersion: number, seed = 1, strictOrder = false) {
+async function setup(seed = 1, strictOrder = false) {
   const clock = new ManualClock()
   const machine = new KvStateMachine()
   const script = { route: (_value: string): Route => 1, skewMs: 0, sent: [] as string[] }
@@ -21,7 +22,7 @@ async function setup(clusterVersion: number, seed = 1, strictOrder = false) {
     if (result === undefined) throw new Error('the machine gave no result')
     return result
   }
-  apply(encodeCommand({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
+  apply(encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
   const propose = async (command: Uint8Array) => {
     const decoded = decodeCommand(command)
     const route = 'stamp' in decoded ? script.route(valueOf(decoded)) : 1
@@ -59,9 +60,9 @@ const routes = (script: Record<string, Route[]>) => (value: string) => script[va
 const codesOf = async (calls: readonly Promise<unknown>[]): Promise<string[]> =>
   (await Promise.allSettled(calls)).map((outcome) => (outcome.status === 'fulfilled' ? 'ok' : (outcome.reason as BalsaError).code))
 
-describe('at cluster version 4', () => {
+describe("a store's writes", () => {
   it('pipelines the writes of one key', async () => {
-    const { clock, store, script } = await setup(4)
+    const { clock, store, script } = await setup()
     script.route = () => 100
     for (const value of 'abc') {
       void store.put('k', value)
@@ -71,14 +72,14 @@ describe('at cluster version 4', () => {
   })
 
   it.each<Route>([50, 'refused', 'unknown'])('keeps write order if the first is delayed (ms) or fails: %s', async (route) => {
-    const { clock, store, script, value } = await setup(4)
+    const { clock, store, script, value } = await setup()
     script.route = routes({ a: [route] })
     await clock.settled(Promise.all(['a', 'b', 'c'].map((part) => store.append('k', part))))
     expect(value()).toBe('abc')
   })
 
   it('continues after a write times out, and never applies the timed-out write later', async () => {
-    const { clock, store, script, value } = await setup(4)
+    const { clock, store, script, value } = await setup()
     script.route = routes({ b: [500] })
     const calls = [store.append('k', 'a'), store.append('k', 'b', { deadlineMs: 100 }), store.append('k', 'c')]
     expect(await clock.settled(codesOf(calls))).toEqual(['ok', 'OUTCOME_UNKNOWN', 'ok'])
@@ -87,7 +88,7 @@ describe('at cluster version 4', () => {
   })
 
   it('reports DEADLINE, not OUTCOME_UNKNOWN, for a write that times out behind a slow write', async () => {
-    const { clock, store, script, value } = await setup(4)
+    const { clock, store, script, value } = await setup()
     script.route = routes({ a: [500] })
     const calls = [store.append('k', 'a'), store.append('k', 'b', { deadlineMs: 100 }), store.append('k', 'c')]
     expect(await clock.settled(codesOf(calls))).toEqual(['ok', 'DEADLINE', 'ok'])
@@ -95,7 +96,7 @@ describe('at cluster version 4', () => {
   })
 
   it('keeps the order of writes when the session expires', async () => {
-    const { clock, store, script, value } = await setup(4)
+    const { clock, store, script, value } = await setup()
     script.skewMs = 100_000
     script.route = routes({ a: [30], b: [20] })
     const calls = ['a', 'b', 'c'].map((part) => store.append('k', part))
@@ -105,7 +106,7 @@ describe('at cluster version 4', () => {
   })
 
   it('retries 200 writes after an outage with a linear number of attempts', async () => {
-    const { clock, store, script } = await setup(4)
+    const { clock, store, script } = await setup()
     const untilMs = clock.now() + 3000
     script.route = () => (clock.now() < untilMs ? 'refused' : 1)
     await clock.settled(Promise.all(Array.from({ length: 200 }, (_, at) => store.put('k', `${at}`))))
@@ -114,7 +115,7 @@ describe('at cluster version 4', () => {
 
   const seeds = process.env['BALSA_SEED'] === undefined ? [1, 2, 3, 4, 5, 6] : [Number(process.env['BALSA_SEED'])]
   it.each(seeds)('applies every kind of write in order under random delays and failures (BALSA_SEED=%i)', async (seed) => {
-    const { clock, store, script, value } = await setup(4, seed)
+    const { clock, store, script, value } = await setup(seed)
     const random = new SeededRandom(seed)
     script.route = () => (random.bool(0.8) ? 1 : random.pick<Route>([random.int(300), 'refused', 'unknown', 'lost']))
     const revisions: number[] = []
@@ -140,15 +141,10 @@ describe('at cluster version 4', () => {
   })
 })
 
-describe.each([
-  [6, true],
-  [7, true],
-  [6, false],
-  [7, false],
-])('at cluster version %i, with strictOrder: %s', (clusterVersion, strictOrder) => {
+describe.each([true, false])('with strictOrder: %s', (strictOrder) => {
   const seeds = process.env['BALSA_SEED']?.split(',').map(Number) ?? [1, 2, 3]
   it.each(seeds)('updates and plain writes keep their order through conflicts and failures (BALSA_SEED=%i)', async (seed) => {
-    const { clock, store, script, value, apply } = await setup(clusterVersion, seed, strictOrder)
+    const { clock, store, script, value, apply } = await setup(seed, strictOrder)
     const random = new SeededRandom(seed)
     const [keys, faults] = [['a', 'b', 'c'], random.pick([0, 0.02, 0.1])]
     script.route = () => (random.bool(faults) ? random.pick<Route>([random.int(50), 'refused', 'unknown', 'lost']) : 2)
@@ -180,7 +176,7 @@ describe('a batch', () => {
   const putAll = (store: EmbeddedStore, values: string) => Promise.all([...values].map((value) => store.put('k', value)))
 
   async function idleStore(seed = 1) {
-    const started = await setup(8, seed)
+    const started = await setup(seed)
     await started.clock.advanceAsync(1)
     return started
   }
