@@ -33,13 +33,13 @@ test('rate limits behave as with Redis', () => assertAlike(setupOf(root), 'limit
 const FAULTS = {
   'a destroy that deletes nothing': (Store) =>
     class extends Store {
-      destroy(_id, done) {
+      async destroy(_id, done) {
         done?.(null)
       }
     },
   'a save that stores nothing': (Store) =>
     class extends Store {
-      set(_id, _session, done) {
+      async set(_id, _session, done) {
         done?.(null)
       }
     },

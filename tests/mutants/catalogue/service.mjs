@@ -73,7 +73,7 @@ export const service = [
   {
     key: 'S12',
     title: 'the cluster version rises as soon as one member supports it',
-    patches: [['machine/machine/leader-duty', 'Math.min(maxClusterVersion, ...peers)', 'Math.max(...peers)']],
+    patches: [['machine/machine/leader-duty', 'Math.min(maxClusterVersion, ...peers)', 'Math.min(maxClusterVersion, Math.max(...peers))']],
     swarm: ['upgrade'],
   },
   {
