@@ -1,4 +1,4 @@
-/** A cluster grows from one `balsad`, as kubeadm's does. That member then loses its disk, and restarts with the flags that it always had. */
+/** A cluster grows from one `balsad`, as kubeadm's does. That member then loses its disk, and restarts with its usual flags. */
 import assert from 'node:assert/strict'
 import { mkdtempDisposableSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

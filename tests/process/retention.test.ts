@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, mock, test } from 'node:test'
 import { promisify } from 'node:util'
+import { openStore } from 'balsa'
 import { root } from '../../scripts/processes.mjs'
 
-const { openStore }: typeof import('balsa') = await import(join(root, 'packages/balsa/dist/bundle/index.js'))
 type Store = Awaited<ReturnType<typeof openStore>>
 type Options = Parameters<typeof openStore>[0]
 

@@ -126,7 +126,8 @@ describe('writes in a batch', () => {
     const { cluster, store } = await setUp('member')
     const { attempt } = LocalBackend.prototype
     const fullDisk = vi.spyOn(LocalBackend.prototype, 'attempt').mockImplementation(function (this: LocalBackend, request, handlers) {
-      if (request.type !== 'write' || !addsData(decodeCommand(request.command))) return attempt.call(this, request, handlers)
+      if (request.type !== 'write' || !addsData(decodeCommand(request.command), MAX_CLUSTER_VERSION))
+        return attempt.call(this, request, handlers)
       cluster.clock.defer(() => handlers.onError(refusalError('NO_SPACE'), retryAfterMs))
       return { cancel: () => false, silent: () => 0 }
     })

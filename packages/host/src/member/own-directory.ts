@@ -13,7 +13,8 @@ const configurationIn = ({ recovered }: Recovered): Configuration =>
 const HEARD_WITHIN_MS = DEFAULT_LIMITS.maxBackoffMs + 1000
 
 /**
- * Returns how long a member that is alone in its configuration waits before it leads. `mayHaveGrown` says whether its options would be the same after growth.
+ * Returns how long a member that is alone in its configuration waits before it leads.
+ * `mayHaveGrown` says whether it would have the same options if its cluster had grown.
  *
  * A member that founded a cluster alone founds it again after losing its disk, even if the cluster has grown since. The other members
  * will reject it, and any writes that it has acknowledged are then lost. It therefore waits for them to connect.

@@ -36,8 +36,8 @@ export function withSpan(spans: readonly AgeSpan[], afterRevision: number, compa
 }
 
 /**
- * Dates the newest revision at `atMs`, because it deletes a key that ended then, during downtime. The key's value thus leaves the history as
- * if the cluster had been running. Returns `spans` if another revision of the present span precedes it, which must keep its age.
+ * Dates the newest revision at `atMs`, because it deletes a key that ended then, during downtime. The key's value thus leaves the history
+ * as if the cluster had been running. Returns `spans` if another revision of the present span precedes it, which must keep its age.
  */
 export function backdated(spans: readonly AgeSpan[], revision: number, atMs: number, nowMs: number): readonly AgeSpan[] {
   const [before, present] = [spans.at(-2), spans.at(-1)]

@@ -1,13 +1,13 @@
 /**
- * Decides whether a request may trust the time in this member's state. The state machine hides the keys that expired by the time of the last
- * log entry (machine/mvcc/expiry.ts), and that can be too early in two ways:
+ * Decides whether a request may trust the time in this member's state. The state machine hides the keys that expired by the time of the
+ * last log entry (machine/mvcc/expiry.ts), and that can be too early in two ways:
  *
- * - The log lacks the wall time (wall-time.ts). A read could then see a key that has ended, and a write would count its TTL from a time that
- *   is long past. Both wait.
+ * - The log lacks the wall time (wall-time.ts). A read could then see a key that has ended, and a write would count its TTL from a time
+ *   that is long past. Both wait.
  * - Time has passed since the last entry. A read carries an upper bound on the cluster time, and is abandoned if a requested key may have
- *   expired by then. If the bound is old, the member asks the leader for a better one. If the key may still have expired, it writes an empty
- *   command and reads again. Hiding the key by the local clock instead could make it reappear, on another member or after a renewal that
- *   is still in flight.
+ *   expired by then. If the bound is old, the member asks the leader for a better one. If the key may still have expired, it writes an
+ *   empty command and reads again. Hiding the key by the local clock instead could make it reappear, on another member or after a renewal
+ *   that is still in flight.
  */
 import { type Command, type GetQuery, hasTtl, isKeyLease, type KvStateMachine } from '@balsa/machine/internal'
 import { BalsaError, type Clock } from '@balsa/raft'
