@@ -10,12 +10,14 @@ const {
   MEMBERS = '{"a":"127.0.0.1:7001","b":"127.0.0.1:7002","c":"127.0.0.1:7003"}',
   BALSA_SECRET: secret,
   JOIN,
+  VERSION: version,
 } = process.env
 const MAX_UNSENT_BYTES = 1024 * 1024
 
 const app = Fastify({ logger: true })
 const members = JSON.parse(MEMBERS) as Record<string, string>
-const book = await replicate({ dataDir: `./data/${id}`, id, members, secret, join: JOIN === '1', logger: app.log, initial, commands })
+const cluster = { dataDir: `./data/${id}`, id, members, secret, join: JOIN === '1' }
+const book = await replicate({ ...cluster, logger: app.log, version, initial, commands })
 
 const amount = { type: 'integer', minimum: 1, maximum: 1e9 }
 const body = {

@@ -6,7 +6,7 @@
 const STORE = "const [write, close] = [(value) => store.put('key', value), () => store.close()]"
 const replicated = (/** @type {string} */ options) => `
   const commands = { set: (state, value) => void (state.value = value) }
-  const app = await balsa.replicate({ ${options}, timeoutMs: 60_000, initial: { value: '' }, commands })
+  const app = await balsa.replicate({ ${options}, timeoutMs: 60_000, version: 1, initial: { value: '' }, commands })
   const [write, close] = [(value) => app.commands.set(value), () => app.close()]`
 
 /** @type {Record<string, string>} */

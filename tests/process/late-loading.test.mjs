@@ -30,7 +30,7 @@ const PRINT_PARTS = `
   const code = Object.keys(require.cache).map((file) => require('node:fs').readFileSync(file, 'latin1')).join()
   console.log(${JSON.stringify(PARTS)}.filter((name) => code.includes(name + ' = class')).join())`
 const MACHINE = '{ apply: () => 1, query: () => 1, async *snapshot() {}, async restore() {} }'
-const PROGRAM = 'initial: { n: 0 }, commands: { add: (state) => ++state.n }'
+const PROGRAM = 'version: 1, initial: { n: 0 }, commands: { add: (state) => ++state.n }'
 
 for (const [call, parts] of Object.entries({
   "openStore({ dataDir: 'data' })": 'SessionStore,RaftCore,KvStateMachine',

@@ -22,6 +22,7 @@ async function orderBook(context) {
   const portOf = (/** @type {string} */ id) => String(site.sparePorts[IDS.indexOf(id)])
   const running = new Map()
   const acknowledged = new Map()
+  const release = { VERSION: '1' }
   /** @param {string} id @param {string} method @param {string} path @param {object} [body] @returns {Promise<any>} */
   async function request(id, method, path, body) {
     const json = body && { body: JSON.stringify(body), headers: { 'content-type': 'application/json', connection: 'close' } }
@@ -37,11 +38,12 @@ async function orderBook(context) {
   }
   return {
     site,
+    release,
     portOf,
     request,
     place,
     start: (/** @type {string} */ id, JOIN = '1') => {
-      running.set(id, site.start(['server.js'], { ID: id, PORT: portOf(id), MEMBERS: JSON.stringify(site.members), JOIN }))
+      running.set(id, site.start(['server.js'], { ID: id, PORT: portOf(id), MEMBERS: JSON.stringify(site.members), JOIN, ...release }))
       return running.get(id).prints(/Server listening/)
     },
     stop: (/** @type {string} */ id, signal = 'SIGKILL') => running.get(id).child.kill(signal) && running.get(id).exited,
@@ -66,7 +68,7 @@ async function orderBook(context) {
 test('the order book keeps every acknowledged order through a deploy, kill -9, a lost volume and a restore', {
   timeout: 300_000,
 }, async (context) => {
-  const { site, portOf, request, place, start, stop, underLoad } = await orderBook(context)
+  const { site, release, portOf, request, place, start, stop, underLoad } = await orderBook(context)
   const erase = (/** @type {string} */ id) => rmSync(join(site.directory, 'data', id), { recursive: true })
   await Promise.all(IDS.map((id) => start(id, '0')))
 
@@ -79,6 +81,7 @@ test('the order book keeps every acknowledged order through a deploy, kill -9, a
   for (const id of IDS) await assert.rejects(request(id, 'DELETE', `/orders/${first.id}`), /409.*is not open/)
 
   site.write('book.js', readFileSync(join(site.directory, 'book.js'), 'utf8').replace('FEE_PER_UNIT = 1', 'FEE_PER_UNIT = 3'))
+  release.VERSION = '2'
   await underLoad(async () => {
     for (const id of IDS) {
       await stop(id, id === 'b' ? 'SIGKILL' : 'SIGTERM')

@@ -15,7 +15,7 @@ const PROGRAMS = {
   'a single node': `const store = await balsa.openStore({ dataDir }); result = await store.increment('n'); await store.close()`,
   'a cluster member': `const store = await balsa.openStore({ dataDir, ...place }); result = await store.increment('n'); await store.close()`,
   'a shared store': `const store = await balsa.openStore({ dataDir, shared: true }); result = await store.increment('n'); await store.close()`,
-  replicate: `const counter = await balsa.replicate({ dataDir, ...place, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
+  replicate: `const counter = await balsa.replicate({ dataDir, ...place, version: 1, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
     result = await counter.commands.add(); await counter.close()`,
 }
 

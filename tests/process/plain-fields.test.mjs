@@ -163,7 +163,7 @@ test(
   LIMIT,
   withApp(async (app, keep) => {
     const commands = { add: (state, item) => state.items.push(item) && assertOpaque({ state }) }
-    const replicated = keep(await replicate({ ...asMember(app), initial: { items: [] }, commands }))
+    const replicated = keep(await replicate({ ...asMember(app), version: 1, initial: { items: [] }, commands }))
     await replicated.commands.add({ name: 'first' })
     assertOpaque({ replicated, state: await replicated.read((state) => state), status: replicated.status() })
   }),

@@ -17,7 +17,7 @@ const IDS = ['a', 'b', 'c']
 const PROGRAM = `
 import { replicate } from 'balsa'
 const commands = { count: (counts, writer) => counts.set(writer, (counts.get(writer) ?? 0) + 1).get(writer) }
-const app = await replicate({ ...JSON.parse(process.argv[1]), initial: new Map(), commands })
+const app = await replicate({ ...JSON.parse(process.argv[1]), version: 1, initial: new Map(), commands })
 for (let sent = 1; ; sent++) {
   const counted = await app.commands.count(process.pid)
   console.log(JSON.stringify({ sent, counted, role: app.status().role }))
@@ -76,7 +76,7 @@ test('a command that blocks for several election timeouts takes effect once, whi
     const id = process.argv[2]
     const slow = (state) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000) && ++state.slow
     const options = { id, dataDir: id, members: ${JSON.stringify(members)}, timeoutMs: Infinity }
-    const app = await replicate({ ...options, initial: { slow: 0, ticks: 0 }, commands: { slow, tick: (state) => ++state.ticks } })
+    const app = await replicate({ ...options, version: 1, initial: { slow: 0, ticks: 0 }, commands: { slow, tick: (state) => ++state.ticks } })
     process.stdin.once('data', async () => console.log('slow ' + (await app.commands.slow()) + '.'))
     console.log('ready', await app.commands.tick())
     for (;;) await app.commands.tick()`,
@@ -99,7 +99,7 @@ const commands = {
   hang() { for (;;); },
   reject: () => [1].forEach(async () => JSON.parse('!')),
 }
-const app = await replicate({ ...JSON.parse(process.argv[2]), initial: { n: 0 }, commands })
+const app = await replicate({ ...JSON.parse(process.argv[2]), version: 1, initial: { n: 0 }, commands })
 const stale = () => app.read(({ n }) => n, { consistency: 'stale' })
 createInterface(process.stdin).on('line', async (line) => {
   const result = await eval('(async () => ' + line.slice(line.indexOf(' ')) + ')()').catch(({ code, message }) => code + ': ' + message)

@@ -29,6 +29,7 @@ const ENTRY_POINTS = {
     const counter = await replicate({
       ...options,
       timeoutMs: 60_000,
+      version: 1,
       initial: { count: 0 },
       commands: { add: (/** @type {any} */ state) => ++state.count },
     })

@@ -12,7 +12,15 @@ import { pickPort } from '../support/ports.mjs'
 test('balsactl says that the port of replicate accepts no clients, over each protocol', async (t) => {
   const root = mkdtempSync(join(tmpdir(), 'balsa-wrong-port-'))
   const [a, secret] = [`127.0.0.1:${await pickPort()}`, 's'.repeat(32)]
-  const value = await replicate({ id: 'a', members: { a }, secret, dataDir: join(root, 'a'), initial: {}, commands: { none: () => 0 } })
+  const value = await replicate({
+    id: 'a',
+    members: { a },
+    secret,
+    dataDir: join(root, 'a'),
+    version: 1,
+    initial: {},
+    commands: { none: () => 0 },
+  })
   t.after(() => value.close().then(() => rmSync(root, { recursive: true })))
   for (const command of [['snapshot', 'save', join(root, 'backup')], ['user', 'list'], ['get', 'key'], ['status']]) {
     const args = [process.execPath, BALSACTL, '--endpoints', `peer://${a}`, '--timeout=2s', ...command]

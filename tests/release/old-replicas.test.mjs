@@ -26,7 +26,7 @@ async function dataDirsOf(directory, hasBackup) {
 async function usingThree(directory, optionsOf, work) {
   const members = await membersOf(IDS)
   const apps = await Promise.all(
-    IDS.map((id) => replicate({ id, members, insecure: true, dataDir: join(directory, id), timeoutMs, ...optionsOf(id) })),
+    IDS.map((id) => replicate({ id, members, insecure: true, dataDir: join(directory, id), timeoutMs, version: 1, ...optionsOf(id) })),
   )
   try {
     await work(apps)
@@ -86,7 +86,7 @@ describe('state machines', { concurrency: 4 }, () => {
       for (const dataDir of await dataDirsOf(directory, release !== '0.2.0')) {
         const place = release === '0.2.0' ? await placeOf(dataDir) : { dataDir }
         for (const later of [1, 2])
-          await using(replicate({ ...shop(), ...place, timeoutMs }), async (app) => {
+          await using(replicate({ ...shop(), version: 1, ...place, timeoutMs }), async (app) => {
             assert.equal(await app.commands.sell('carl'), 2 + later)
             await assertShop(app, later)
           })
@@ -110,7 +110,10 @@ describe('state machines', { concurrency: 4 }, () => {
       assert.deepEqual(await stateOf({ ...seededShop(3), migrations: COUNTING_MIGRATION }), expected)
       // Only release 0.3.0 let a program drop a migration.
       const migrations = release === '0.3.0' ? {} : COUNTING_MIGRATION
-      assert.deepEqual(await stateOf({ ...seededShop(4, { visits: 0 }), migrations }), { ...expected, visits: 0 })
+      // A new field is withheld while generated keys leave, and added once they stay.
+      const fourth = { ...seededShop(4, { refunds: 0 }), migrations }
+      assert.deepEqual(await stateOf(fourth), expected)
+      assert.deepEqual(await stateOf({ ...fourth, initial: { ...fourth.initial, visits: 0 } }), { ...expected, visits: 0 })
     })
 
   for (const folder of ['together', 'in-turn'])
@@ -118,10 +121,13 @@ describe('state machines', { concurrency: 4 }, () => {
       const { directory } = await unpack('0.3.0', 'replicate-closed')
       const members = await membersOf(IDS)
       for (const id of IDS)
-        await using(replicate({ ...shop(), id, members, insecure: true, dataDir: join(directory, folder, id) }), async (app) => {
-          assert.equal(await app.read(({ total }) => total.sold, { consistency: 'stale' }), 3)
-          await app.backup(join(directory, 'backup'), { stale: true })
-        })
+        await using(
+          replicate({ ...shop(), version: 1, id, members, insecure: true, dataDir: join(directory, folder, id) }),
+          async (app) => {
+            assert.equal(await app.read(({ total }) => total.sold, { consistency: 'stale' }), 3)
+            await app.backup(join(directory, 'backup'), { stale: true })
+          },
+        )
     })
 })
 
@@ -156,7 +162,7 @@ test("0.2.0: a member that had diverged backs up its state and adopts the majori
 
 const ENTRY_POINTS = {
   store: { folder: 'closed', open: (dataDir) => openStore({ dataDir }) },
-  replicate: { folder: 'data', open: async (dataDir) => replicate({ ...shop(), ...(await placeOf(dataDir)) }) },
+  replicate: { folder: 'data', open: async (dataDir) => replicate({ ...shop(), version: 1, ...(await placeOf(dataDir)) }) },
   replica: { folder: 'data', open: async (dataDir) => Replica.open({ ...(await placeOf(dataDir)), stateMachine: new Votes() }) },
 }
 

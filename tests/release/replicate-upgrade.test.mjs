@@ -24,11 +24,12 @@ const PROGRAM = `
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 const { replicate } = await import(process.argv[2])
-const { migrated = [], fields = {}, ...options } = JSON.parse(process.argv[3])
+const { migrated = [], fields = {}, fee = 1, ...options } = JSON.parse(process.argv[3])
 class Refused extends Error {}
 const commands = {
   count: ({ counts }, writer) => counts.set(writer, (counts.get(writer) ?? 0) + 1).get(writer),
   add: (state) => ++state.first.n && state.second.n,
+  charge: () => 100 + fee,
   refuse: () => { throw new Refused() },
 }
 const shared = { n: 0 }
@@ -49,7 +50,7 @@ for (let sent = 1; ; sent++, await sleep(5)) {
 }`
 
 /** @param {import('node:test').TestContext} context */
-async function oldCluster(context) {
+async function oldCluster(context, first = {}) {
   const site = await appDirectory(context)
   site.write('app.js', PROGRAM)
   const running = new Map()
@@ -67,11 +68,19 @@ async function oldCluster(context) {
     for (const id of IDS) assert.deepEqual([await ask(id, 'add'), await ask(id, 'refuse')], [++sum, 'own class'])
     for (const { output } of site.apps) assert.doesNotMatch(output(), /miscounted/)
   }
-  for (const id of IDS) start(id, OLD)
+  for (const id of IDS) start(id, OLD, first)
   await check()
   return {
     site,
     ask,
+    /** Kills a member, and returns the output of a start that fails. @param {string} id @param {string} release */
+    async failedStart(id, release) {
+      running.get(id).child.kill('SIGKILL')
+      await running.get(id).exited
+      start(id, release)
+      assert.equal(await running.get(id).exited, 1)
+      return running.get(id).output()
+    },
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     /** Restarts a member on `release`. Member b is killed to make it replay its log. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
@@ -84,16 +93,33 @@ async function oldCluster(context) {
   }
 }
 
+test(
+  `a cluster of ${PREVIOUS} without a version gets one member by member, and each call runs its own member's code`,
+  LIMIT,
+  async (context) => {
+    const { askAll, deploy, failedStart } = await oldCluster(context)
+    assert.match(await failedStart('b', NEW), /a cluster needs the option version/)
+    await deploy('b', NEW, { version: 1, fee: 2 })
+    assert.deepEqual(await askAll('charge'), [101, 102, 101])
+    await deploy('a', NEW, { version: 1, fee: 2 })
+    assert.deepEqual(await askAll('charge'), [102, 102, 101])
+    await deploy('a', OLD)
+    assert.deepEqual(await askAll('charge'), [101, 102, 101])
+    for (const id of ['c', 'a']) await deploy(id, NEW, { version: 1, fee: 2 })
+    assert.deepEqual(await askAll('charge'), [102, 102, 102])
+  },
+)
+
 test(`replicate upgrades from ${PREVIOUS} under load, and rolls back`, LIMIT, async (context) => {
-  const { site, ask, askAll, deploy } = await oldCluster(context)
+  const { site, ask, askAll, deploy } = await oldCluster(context, { version: 1 })
   await ask('a', 'backup')
-  for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: VERSION } : {})
+  for (const id of IDS) await deploy(id, NEW, { version: 1, ...(id === 'c' && { maxClusterVersion: VERSION }) })
   assert.deepEqual(await askAll('version'), [VERSION, VERSION, VERSION])
   // Run the migration under the old release first. During the upgrade that follows, new members serve calls under an old leader.
   const migrated = ['first']
-  for (const release of [OLD, NEW]) for (const id of IDS) await deploy(id, release, { migrated })
+  for (const release of [OLD, NEW]) for (const id of IDS) await deploy(id, release, { version: 2, migrated })
   assert.deepEqual(await askAll('marked'), ['first', 'first', 'first'])
-  await deploy('b', NEW, { migrated: ['first', 'second'], fields: { added: 1 } })
+  await deploy('b', NEW, { version: 3, migrated: ['first', 'second'], fields: { added: 1 } })
   assert.deepEqual([await askAll('marked'), await askAll('added')], [Array(3).fill('second'), [1, 1, 1]])
   for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
 

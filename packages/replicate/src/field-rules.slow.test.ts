@@ -56,18 +56,41 @@ describe.each([
     expect([await cluster.read(whole), cluster.warnings]).toEqual([{ ...initial, users }, []])
   })
 
-  it('a copy of a field that only a skipped release has had is reported', async () => {
-    const cluster = await deploy(everyUser((state) => ({ plan: Reflect.get(state, 'defaultPlan') as unknown })))
-    expect(cluster.warnings).toEqual([expect.stringContaining('stored undefined in state.users.0.plan')])
+  it('a migration fails if it copies a field that only a skipped release has had', async () => {
+    const deployed = deploy(everyUser((state) => ({ plan: Reflect.get(state, 'defaultPlan') as unknown })))
+    await expect(deployed).rejects.toThrow('it would store undefined in state.users.0.plan; it read state.defaultPlan,')
   })
 
-  it.each<[string, (state: Shop) => object, object]>([
-    ['state.vat', (state) => ({ isSmall: state.vat > 5 }), { isSmall: false }],
-    ['state.stock.b', (state) => ({ kinds: Object.keys(state.stock).length }), { kinds: 1 }],
-  ])('a migration sees the old state, and is reported if its result depends on %s', async (field, set, expected) => {
-    const cluster = await deploy(everyUser(set))
-    expect(await cluster.read(({ users }) => users)).toEqual([{ spent: 5, ...expected }])
-    expect(cluster.warnings).toEqual([expect.stringContaining(`migration "change" ran, but its result depends on ${field},`)])
+  it.each<[string, (state: Shop) => object]>([
+    ['state.vat', (state) => ({ isSmall: state.vat > 5 })],
+    ['state.stock.b', (state) => ({ kinds: Object.keys(state.stock).length })],
+  ])('a migration fails if its result depends on the new field %s', async (field, set) => {
+    await expect(deploy(everyUser(set))).rejects.toThrow(`migration "change" failed: its result depends on ${field},`)
+  })
+})
+
+describe('a store that skips the release that added a field', () => {
+  interface Loans {
+    limit: number
+    loans: { amount: number; isLarge?: boolean }[]
+  }
+  const markLarge = (state: Loans): void => state.loans.forEach((loan) => (loan.isLarge = loan.amount > state.limit))
+  const latest = { initial: { limit: 5, loans: [] }, commands }
+
+  it.each([
+    ['added', { loans: [{ amount: 9 }] }],
+    ['withheld', { loans: [{ amount: 9 }], abandoned: '' }],
+  ])('refuses a migration that reads it, until the migration sets it first (the field would be %s)', async (_, initial) => {
+    const cluster = await testCluster({ size: 1, initial, commands })
+    await expect(cluster.deploy<Loans, typeof commands>({ ...latest, migrations: { markLarge } })).rejects.toMatchObject({
+      code: 'STATE_MACHINE_FAILED',
+      message: 'migration "markLarge" failed: its result depends on state.limit, which the state lacks',
+      hint: expect.stringContaining('Set the field in the migration first'),
+    })
+    expect(await (await cluster.deploy({ initial, commands })).read(whole)).toEqual(initial)
+    const withDefault = (state: Loans): void => markLarge(Object.assign(state, { limit: state.limit ?? 5 }))
+    const mended = await cluster.deploy<Loans, typeof commands>({ ...latest, migrations: { markLarge: withDefault } })
+    expect(await mended.read(({ loans }) => loans)).toEqual([{ amount: 9, isLarge: true }])
   })
 })
 

@@ -42,8 +42,6 @@ interface NewFlaws {
 const isNumeric = ({ kind }: Flaw): boolean => ![TEXT, UNDEFINED, UNDEFINED_KEY].includes(kind)
 
 export class MigrationRun {
-  /** The reasons why the result may be wrong, each with a hint. */
-  readonly doubts = new Map<string, string>()
   /** The IDs of the fields that the migrations have read, and whose type is therefore their concern. */
   readonly visited = new Set<string>()
   readonly #machine: CommandMachine
@@ -69,22 +67,20 @@ export class MigrationRun {
 
   /** Returns the migrations' records, and the plan for the fields after them. Throws STATE_MACHINE_FAILED. */
   run(): { readonly records: BatchRecord[]; readonly plan: FieldPlan } {
-    this.#reportOrder()
+    this.#requireOrder()
     const { records, plan } = this.#machine.withDraft((draft) => ({ records: this.#runAll(draft), plan: this.#newFields.plan(draft) }))
     const found = this.#newFlaws(records)
     this.#requireFields(found.flaws, plan)
     this.#requireOtherProperties(found)
-    this.#reportDependence(records, plan)
+    this.#requireIndependence(records, plan)
     return { records, plan }
   }
 
-  #reportOrder(): void {
+  #requireOrder(): void {
     const moved = this.#names.filter((name) => this.#program.migrations.get(name)?.isHoisted)
     if (moved.length === 0 || this.#names.every(isDigits)) return
-    this.doubts.set(
-      `migration "${moved.join('" and "')}" ran first, because an object lists integer keys first`,
-      'Check the state. Pass the migrations as a Map, which keeps the written order.',
-    )
+    const advice = 'Pass the migrations as a Map, which keeps the written order. '
+    throw failed(moved, 'it may run out of order, because an object lists integer keys first', advice)
   }
 
   #runAll(draft: Draft): BatchRecord[] {
@@ -142,8 +138,10 @@ export class MigrationRun {
     if (isNewState(detached, draft.contentsOf(this.#state), initial, hasChanged)) {
       throw new Error('it returned a new state. Change its argument in place instead, for example with Object.assign(state, next)')
     }
-    if (observer !== undefined && !hasChanged && Object.keys(detached).some((key) => Object.hasOwn(initial, key))) {
-      this.doubts.set(`migration "${name}" changed nothing, and what it returned was ignored`, 'Change its argument in place.')
+    if (!hasChanged && Object.keys(detached).some((key) => Object.hasOwn(initial, key))) {
+      throw new Error(
+        'it changed nothing, and returned an object with fields of the state. Change its argument in place, and return nothing',
+      )
     }
     return changes
   }
@@ -176,21 +174,20 @@ export class MigrationRun {
   }
 
   /**
-   * Any other missing property may be a field of a skipped release, or optional data, which a migration may copy. So computing with it
-   * fails, but a copy fails only if it becomes a field. Flaws that may be intended are reported.
+   * Fails if the migrations store a new NaN or invalid Date, or anything that they read from a field that only a skipped release may have
+   * had. Any other missing property is optional data, which a migration may copy.
    */
   #requireOtherProperties({ flaws, grown }: NewFlaws): void {
     const nulls = [...this.#missed].flatMap(([object, keys]) =>
       [...keys.keys()].filter((key) => !Object.hasOwn(object, key)).map((key): Property => [object, key, null]),
     )
     const unknown = nulls.filter(([object, key]) => this.#newFields.unknownPath(object, key) !== undefined)
-    const fieldNames = new Set(this.#fields.map(nameOfField))
-    const isWrong = (flaw: Flaw): boolean =>
-      isNumeric(flaw) || (unknown.length > 0 && (flaw.kind === TEXT || fieldNames.has(nameOfFlaw(flaw))))
-    const wrong = this.#causedBy(nulls, flaws.filter(isWrong))
+    const numeric = flaws.filter(isNumeric)
+    const wrong = this.#causedBy(nulls, numeric) ?? this.#causedBy(unknown, flaws)
     if (wrong !== undefined) throw this.#failed(`it would store ${wrong.kind} in ${nameOfFlaw(wrong)}`)
-    const doubtful = flaws.find((flaw) => isNumeric(flaw) && grown.has(flaw.kind)) ?? this.#causedBy(unknown, flaws)
-    if (doubtful !== undefined) this.doubts.set(`a migration stored ${doubtful.kind} in ${nameOfFlaw(doubtful)}`, 'Check the state.')
+    const added = numeric.find(({ kind }) => grown.has(kind))
+    const advice = 'Correct the computation, or store null where there is no value. '
+    if (added !== undefined) throw failed(this.#names, `it would store ${added.kind} in ${nameOfFlaw(added)}`, advice)
   }
 
   #newFlaws(records: readonly BatchRecord[]): NewFlaws {
@@ -231,21 +228,19 @@ export class MigrationRun {
     return caused.find(({ kind }) => kind !== TEXT) ?? (caused.length === 0 ? undefined : repeated())
   }
 
-  /** Reports migrations that would have done something else if the new fields had been there, as after a skipped release. */
-  #reportDependence(records: readonly BatchRecord[], { added }: FieldPlan): void {
+  /** Fails if the migrations would have done something else if the new fields had been there, as after a skipped release. */
+  #requireIndependence(records: readonly BatchRecord[], { added, withheld }: FieldPlan): void {
     const readerOf = ([{ key }, object]: readonly [Field, object]): string | undefined =>
       this.#missed.get(object)?.get(key) ?? this.#listed.get(object)
-    const used = [...added].filter((each) => readerOf(each) !== undefined)
+    const lacking = [...added, ...withheld].filter(([{ key }, object]) => !Object.hasOwn(object, key))
+    const used = lacking.filter((each) => readerOf(each) !== undefined)
     if (used.length === 0) return
     const fields = used.map(([field]) => field)
     const outcomeOf = (changes: readonly Changes[]): unknown => changes.map((each) => operationsOf(each, fields))
     const outcomeWith = (properties: readonly Property[]): unknown => this.#tryWith(properties, (_, changes) => outcomeOf(changes))
     const withDefaults = outcomeWith(used.map(([{ key, value }, object]): Property => [object, key, value]))
     if (!differs(outcomeOf(records.map(({ changes }) => changes)), withDefaults, outcomeWith([]))) return
-    const [names, missing] = [[...new Set(used.map(readerOf))].join('" or "'), fields.map(nameOfField).join(', ')]
-    this.doubts.set(
-      `migration "${names}" ran, but its result depends on ${missing}, which the state lacked`,
-      `Check the state. ${MISSING_HINT.trim()}`,
-    )
+    const readers = new Set(used.flatMap((each) => readerOf(each) ?? []))
+    throw failed([...readers], `its result depends on ${fields.map(nameOfField).join(', ')}, which the state lacks`, MISSING_HINT)
   }
 }

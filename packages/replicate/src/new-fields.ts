@@ -1,7 +1,7 @@
 /** Decides, from what the schema records, which of the fields that the state lacks are new. */
 import { isRecord } from '@balsa/node/internal'
 import type { Schema } from './entries.js'
-import { type Field, findField, idOf, objectAt, objectLacking, pathOf, typeOf } from './fields.js'
+import { type Field, findField, idOf, objectAt, objectLacking, pathOf } from './fields.js'
 import { wasUnrecorded } from './legacy/unrecorded-keys.js'
 import { DIRECT, type Editor } from './state/editor.js'
 
@@ -9,7 +9,7 @@ export interface FieldPlan {
   /** The new fields, each with the object of the state that gets it. */
   readonly added: ReadonlyMap<Field, object>
   /** The fields that may be new, or may be data that was replaced or deleted. */
-  readonly withheld: readonly Field[]
+  readonly withheld: ReadonlyMap<Field, object>
   /** The IDs of the fields that the migrations removed. */
   readonly removed: ReadonlySet<string>
   /** The ID that each field had before the migrations, which may have moved its object. */
@@ -50,10 +50,10 @@ export class NewFields {
     const earlierIds = new Map(
       this.#fields.map((field) => [field.id, this.#earlierId(field, objectAt(this.#state, field.parent, editor) ?? {}) ?? field.id]),
     )
-    const plan = { added: new Map<Field, object>(), withheld: [] as Field[], removed, earlierIds }
+    const plan = { added: new Map<Field, object>(), withheld: new Map<Field, object>(), removed, earlierIds }
     // Without a record, a command may have deleted any field.
     if ((this.#schema?.fields ?? null) === null) return plan
-    const isReplacement = this.#replacementTest(editor, earlierIds)
+    const hasFieldLeft = this.#hasFieldLeft(editor, earlierIds)
     const withheld = new Set(this.#schema?.withheld)
     for (const field of this.#fields) {
       const object = objectLacking(field, this.#state, editor)
@@ -61,11 +61,11 @@ export class NewFields {
       const id = this.#earlierId(field, object)
       // A command deleted the field, unless it has never been added.
       if (id !== null && this.#known.has(id) && !this.#before.has(id)) {
-        if (withheld.has(id)) plan.withheld.push(field)
+        if (withheld.has(id)) plan.withheld.set(field, object)
         continue
       }
       const isUnrecorded = this.#schema?.initial === undefined && pathOf(field.id).some(wasUnrecorded)
-      if (id === null || this.#before.has(id) || isUnrecorded || isReplacement(field, id)) plan.withheld.push(field)
+      if (id === null || this.#before.has(id) || isUnrecorded || hasFieldLeft) plan.withheld.set(field, object)
       else plan.added.set(field, object)
     }
     return plan
@@ -80,25 +80,22 @@ export class NewFields {
   }
 
   /**
-   * Returns a test for whether a field takes the place of one that the previous `initial` had, as a renamed field, a generated key or an
-   * edited list of seeds does.
+   * Whether a field of the previous `initial` has left it, and no migration has removed it from the state. Any new field may then be that
+   * one with another name, place or type.
    */
-  #replacementTest(editor: Editor, earlierIds: FieldPlan['earlierIds']): (field: Field, earlierId: string) => boolean {
-    const previous = this.#schema?.initial ?? new Map([...this.#known].map((id) => [id, typeOf(this.#before.get(id))]))
+  #hasFieldLeft(editor: Editor, earlierIds: FieldPlan['earlierIds']): boolean {
     const own = new Set([...this.#fields.map(({ id }) => id), ...earlierIds.values()])
-    const vacancyOf = (id: string, type: string): string => idOf([...pathOf(id).slice(0, -1), type])
-    const vacancies = new Set<string>()
-    const deletedKeys = new Set<string>()
-    for (const [id, type] of previous) {
-      if (own.has(id)) continue
+    const objects = new Set<unknown>(this.#fields.map(({ parent }) => objectAt(this.#state, parent, editor)))
+    return [...(this.#schema?.initial?.keys() ?? this.#known)].some((id) => {
+      // The schema forgets a field that one of this program's earlier migrations has removed.
+      if (own.has(id) || !this.#known.has(id)) return false
+      // No migration can remove what a command has deleted, and that must not return under another name.
+      if (!this.#before.has(id) || findField(this.#state, id, editor) !== null) return true
+      // A migration may have moved the field's object, and left the field in it.
       const parent = pathOf(id)
-      const key = parent.pop() as string
+      const key = parent.pop()
       const object = this.#before.get(idOf(parent)) as object
-      if (!this.#before.has(id)) deletedKeys.add(key)
-      else if (!editor.has(object, key)) continue
-      vacancies.add(vacancyOf(id, type))
-    }
-    // A schema of release 0.4.0 has no types, so the type of a deleted field is `undefined`, which stands for any.
-    return ({ key, value }, id) => deletedKeys.has(key) || [value, undefined].some((each) => vacancies.has(vacancyOf(id, typeOf(each))))
+      return objects.has(object) && editor.has(object, key)
+    })
   }
 }

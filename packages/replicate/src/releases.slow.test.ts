@@ -160,13 +160,18 @@ class Run {
       const hasMoves = this.#releases.slice(Math.max(0, this.#at - 1), target + 1).some(({ movesField }) => movesField)
       for (const { change } of due) change(this.#model)
       this.#at = target
-      // A field that appears while a deleted one leaves may be its new name. It is reported, and the program must change.
+      // A field that appears while another leaves may be its new name. It is reported, and the program must change.
       const { missingFields = [] } = this.#simulation.instance(1).status()
       const reported = fieldsIn(this.#release(target).initial).filter((path) => missingFields.includes(`state.${path.join('.')}`))
-      if (hasDeletions || hasMoves) for (const path of reported) commands.drop(this.#model, ...path)
+      const groups = Object.keys(this.#release(target).initial).filter((group) => missingFields.includes(`state.${group}`))
+      if (hasDeletions || hasMoves) {
+        for (const path of reported) commands.drop(this.#model, ...path)
+        for (const group of groups) delete this.#model[group]
+      }
       for (const path of reported) await this.#expectGuarded(path)
+      for (const group of groups) await this.#expectGuarded([group, 'any'], group)
       await this.#compare()
-      if (reported.length > 0) return void this.events.push('withheld')
+      if (reported.length + groups.length > 0) return void this.events.push('withheld')
     }
     await this.#makeMistake()
   }
@@ -197,8 +202,8 @@ class Run {
     this.events.push(mistake)
   }
 
-  async #expectGuarded(path: Path): Promise<void> {
-    const refusal = { code: 'FEATURE_UNAVAILABLE', message: expect.stringContaining(`state.${path.join('.')} `) }
+  async #expectGuarded(path: Path, field = path.join('.')): Promise<void> {
+    const refusal = { code: 'FEATURE_UNAVAILABLE', message: expect.stringContaining(`state.${field} `) }
     await expect(this.#simulation.call(1, 'double', ...path)).rejects.toMatchObject(refusal)
   }
 

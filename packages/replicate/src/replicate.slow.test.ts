@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { cp, readdir, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from 'test-ports'
@@ -17,7 +18,14 @@ async function placesFor(...ids: string[]) {
 type Place = ReturnType<Awaited<ReturnType<typeof placesFor>>>
 
 async function example({ dataDir, id, members }: Place) {
-  const counter = await replicate({ dataDir, id, members, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
+  const counter = await replicate({
+    dataDir,
+    id,
+    members,
+    version: 1,
+    initial: { n: 0 },
+    commands: { add: (state, by: number) => (state.n += by) },
+  })
   await counter.commands.add(2) // typed; on any member; exactly once across retries and leader changes
   await counter.read((state) => state.n) // linearizable
   onTestFinished(() => counter.close())
@@ -34,12 +42,23 @@ async function open<Defined extends Commands<State>>(
   commands: Defined,
   migrations: Record<string, (state: State) => unknown> = {},
 ) {
-  const counter = await replicate({ ...place, secret: 's'.repeat(32), initial: { n: 0 }, commands, migrations })
+  const version = [...Object.keys(commands), ...Object.keys(migrations)].join()
+  const counter = await replicate({ ...place, secret: 's'.repeat(32), version, initial: { n: 0 }, commands, migrations })
   onTestFinished(() => counter.close())
   return counter
 }
 
 describe('replicate', { timeout: 60_000 }, () => {
+  it('refuses a cluster without a version, and says what to pass', async () => {
+    const place = (await placesFor('a', 'b', 'c'))('a')
+    await expect(replicate({ ...place, secret: 's'.repeat(32), initial: { n: 0 }, commands: { add } })).rejects.toMatchObject({
+      code: 'CONFIG',
+      message: expect.stringContaining('needs the option version'),
+      hint: expect.stringContaining('changes with every release'),
+    })
+    expect(existsSync(place.dataDir)).toBe(false)
+  })
+
   it('runs a counter on three members, and again after a restart', async () => {
     const place = await placesFor('a', 'b', 'c')
     for (const total of [6, 12]) {
@@ -213,6 +232,7 @@ describe('self-repair', { timeout: 60_000 }, () => {
   it('resolves with join once the member has the data and votes, even if the transfer outlasts openTimeoutMs', async () => {
     const place = await placesFor('a', 'b', 'c')
     const settings = {
+      version: 1,
       initial: { text: '' },
       commands: { set: (state: { text: string }, text: string) => void (state.text = text) },
       snapshots: { maxLogBytes: 1000, trailingEntries: 0 },

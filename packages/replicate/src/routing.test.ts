@@ -5,8 +5,12 @@ import type { Commands, Definition } from './program.js'
 type State = { balance: number }
 type Release = Definition<State, Commands<State>>
 
-const DOLLARS: Release = { initial: { balance: 0 }, commands: { deposit: (state, dollars: number) => (state.balance += dollars) } }
-const EDITED: Release = { ...DOLLARS, commands: { deposit: (state, dollars: number) => (state.balance += dollars * 100) } }
+const DOLLARS: Release = {
+  version: 1,
+  initial: { balance: 0 },
+  commands: { deposit: (state, dollars: number) => (state.balance += dollars) },
+}
+const EDITED: Release = { ...DOLLARS, version: 2, commands: { deposit: (state, dollars: number) => (state.balance += dollars * 100) } }
 const TOLERANT: Release = { ...DOLLARS, refuseWhenOutdated: false }
 const toCents = (state: State) => (state.balance *= 100)
 const CENTS: Release = { ...EDITED, migrations: { toCents } }

@@ -88,7 +88,7 @@ function typesAfter(
 
 function withheldAfter(last: Schema, { fields, plan, state, editor }: Deploy, types: Schema['types']): string[] {
   const added = new Set([...plan.added.keys()].map(({ id }) => id))
-  const withheld = new Set([...(last.withheld ?? []), ...plan.withheld.map(({ id }) => id)])
+  const withheld = new Set([...(last.withheld ?? []), ...plan.withheld.keys().map(({ id }) => id)])
   const retyped = new Set(fields.flatMap(({ id, value }) => ([typeOf(value), ANY_TYPE].includes(types?.get(id) ?? '') ? [] : [id])))
   // The fields inside such a field are withheld with it. Otherwise they would pass for deleted if a migration leaves one out.
   for (const { id, parent } of fields) {

@@ -79,7 +79,6 @@ describe('a migration and a new field', () => {
     ['a fallback', (state) => (state['a'] = state['old'] ?? 5), { a: 5 }],
     ['text with "undefined"', (state) => (state['a'] = state['old'] ?? 'undefined term'), { a: 'undefined term' }],
     ['text with "NaN"', (state) => 'list' in state || (state['list'] = ['NaN']), { list: ['NaN'] }],
-    ['a copy of a stored NaN', (state) => (state['a'] ??= state['mean']), { a: NaN }],
     ['undefined', (state) => (state['a'] ??= 1) && (state['n'] = undefined), { a: 1, n: undefined }],
     ['a random value', (state) => [state['fee'], (state['a'] = Math.random())], { a: expect.any(Number) }],
   ])('a migration that looks for a missing field may store %s', async (_, migrate, stored) => {
@@ -93,13 +92,13 @@ describe('a migration and a new field', () => {
     (state) => (state['a'] ??= NaN),
     (state) => 'a' in state || (state['a'] = NaN),
     (state) => (state['a'] = Number(state['price'])),
-  ])('the first NaN is stored and reported if no missing field has caused it (%#)', async (migrate) => {
-    const initial = { price: '2 EUR' }
-    const cluster = await (await single(initial)).deploy({ initial, commands, migrations: { migrate } })
-    expect([await cluster.read(whole), cluster.warnings]).toEqual([
-      { ...initial, a: NaN },
-      [expect.stringContaining('stored NaN in state.a')],
-    ])
+    (state) => (state['a'] ??= state['mean']),
+  ])('a migration fails if it stores another NaN, although no missing field has caused it (%#)', async (migrate) => {
+    const initial = { price: '2 EUR', mean: NaN }
+    await expect((await single(initial)).deploy({ initial, commands, migrations: { migrate } })).rejects.toMatchObject({
+      message: 'migration "migrate" failed: it would store NaN in state.a',
+      hint: expect.stringContaining('store null'),
+    })
   })
 
   it.each([(state: Shop) => (state.fee *= 100), (state: Shop) => (state.label += '!')])(
@@ -111,25 +110,23 @@ describe('a migration and a new field', () => {
   )
 
   const appending = (names: string[]) => new Map(names.map((name) => [name, (state: { ran: string }) => (state.ran += name)]))
-  it.each([
-    [['09', '10', '11'], 0],
-    [['1', 'fix'], 1],
-    [['init', '09', '10', 'fix'], 1],
-  ])('migrations named %j run in that order', async (names, warnings) => {
-    const migrations = Object.fromEntries(appending(names))
+  it('migrations whose names are all numbers run in their order', async () => {
+    const migrations = Object.fromEntries(appending(['09', '10', '11']))
     const cluster = await (await single({ ran: '' })).deploy({ initial: { ran: '' }, commands, migrations })
-    expect([await cluster.read(whole), cluster.warnings.length]).toEqual([{ ran: names.join('') }, warnings])
+    expect(await cluster.read(whole)).toEqual({ ran: '091011' })
   })
 
-  it('a Map keeps the written order of migrations, with or without a version', async () => {
-    const migrations = appending(['fix', '1'])
-    for (const [given, ran, warnings] of [
-      [migrations, 'fix1', 0],
-      [Object.fromEntries(migrations), '1fix', 1],
-    ] as const) {
-      const cluster = await (await single({ ran: '' })).deploy({ version: 1, initial: { ran: '' }, commands, migrations: given })
-      expect([await cluster.read(whole), cluster.warnings.length]).toEqual([{ ran }, warnings])
-    }
+  it.each([[['1', 'fix']], [['fix', '1']], [['init', '09', '10', 'fix']]])('migrations named %j need a Map', async (names) => {
+    const cluster = await single({ ran: '' })
+    const deploy = (migrations: object) => cluster.deploy({ initial: { ran: '' }, commands, migrations: migrations as never })
+    await expect(deploy(Object.fromEntries(appending(names)))).rejects.toMatchObject({ hint: expect.stringContaining('as a Map') })
+    expect(await (await deploy(appending(names))).read(whole)).toEqual({ ran: names.join('') })
+  })
+
+  it('a migration fails if it changes nothing, and returns a part of a new state', async () => {
+    const initial = { price: 2, fee: 1, name: '' }
+    const migrations = { cents: (state: { price: number }) => ({ price: state.price * 100 }) }
+    await expect((await single(initial)).deploy({ initial, commands, migrations })).rejects.toThrow('it changed nothing, and returned')
   })
 
   it('a returned state is refused although a stored field has another type than in initial', async () => {
@@ -146,10 +143,30 @@ describe('a migration and a new field', () => {
 })
 
 describe('a new key of initial', () => {
-  it('is added however it is spelled, and while a field of another type goes', async () => {
-    const cluster = await single({ old: '', stock: { a: 1 } })
+  it('is added however it is spelled', async () => {
     const initial = { visits: 0, stock: { a: 1, '4006381333931': 5 } }
-    expect(await (await cluster.deploy({ initial, commands })).read(whole)).toEqual({ old: '', ...initial })
+    expect(await (await (await single({ stock: { a: 1 } })).deploy({ initial, commands })).read(whole)).toEqual(initial)
+  })
+
+  it('is withheld, whatever its type and place, if a field leaves without a migration', async () => {
+    const before = { initial: { nextId: 1 }, commands: { order: (state: { nextId: number }) => state.nextId++ } }
+    type Moved = { counters: { nextId: number } }
+    const moved = { initial: { counters: { nextId: 1 } }, commands: { order: (state: Moved) => state.counters.nextId++ } }
+    const cluster = await testCluster({ size: 1, ...before })
+    expect([await cluster.commands.order(), await cluster.commands.order()]).toEqual([1, 2])
+    await expect(cluster.deploy(moved)).rejects.toThrow('state.counters was not added')
+    await expect(cluster.commands.order()).rejects.toMatchObject({ code: 'FEATURE_UNAVAILABLE' })
+    const move = (state: Record<string, unknown>) => [(state['counters'] = { nextId: state['nextId'] }), delete state['nextId']]
+    expect(await (await cluster.deploy({ ...moved, migrations: { move } })).commands.order()).toBe(3)
+  })
+
+  it('is added if a migration has deleted the fields that leave, also after a rollback', async () => {
+    const first = { initial: { n: 0, old: { views: 0 } }, commands }
+    const migrations = { drop: { run: (state: { old?: object }) => delete state.old, compatible: true } }
+    const cluster = await testCluster({ size: 1, from: first, initial: { n: 0, visits: 0 }, commands, migrations })
+    await cluster.deploy(first)
+    const initial = { n: 0, visits: 0, refunds: 0 }
+    expect(await (await cluster.deploy({ initial, commands, migrations })).read(whole)).toEqual(initial)
   })
 
   it.each([(name: string) => ({ admins: { root: true, [name]: true } }), (name: string) => ({ [name]: 'admin' })])(
@@ -161,7 +178,7 @@ describe('a new key of initial', () => {
     },
   )
 
-  it('at the top level is withheld if a field of its type goes, so that a renamed counter does not start again', async () => {
+  it('at the top level is withheld if a field goes, so that a renamed counter does not start again', async () => {
     const before = { initial: { orders: [], nextId: 1 }, commands: { order: (state: { nextId: number }) => state.nextId++ } }
     const renamed = {
       initial: { orders: [], nextOrderId: 1 },
@@ -225,15 +242,16 @@ describe('members with different programs', () => {
     expect(cluster.warnings).toEqual(Array(2).fill(expect.stringContaining('this member is outdated')))
   })
 
-  it('the stated version decides who runs a wrapped command, and its absence is reported', async () => {
-    const checked = (run: () => number) => () => run()
-    const release = (fee: number) => ({ initial: {}, commands: { charge: checked(() => 100 + fee), other: checked(() => 0) } })
-    const cluster = await testCluster({ ...release(1), version: 1 })
+  it.each([
+    [1, 2],
+    [undefined, undefined],
+  ])("a call runs with its own member's helpers, from version %s to %s", async (earlier, version) => {
+    const release = (fee: number) => ({ initial: {}, commands: { charge: () => 100 + fee } })
+    const cluster = await testCluster({ ...release(1), version: earlier })
     const member = ((await cluster.leader()) % 3) + 1
-    await cluster.deploy({ ...release(2), version: 2 }, { members: [member] })
-    expect([await cluster.commandsWith({ member }).charge(), await cluster.commands.charge(), cluster.warnings]).toEqual([102, 101, []])
-    await cluster.deploy(release(2), { members: [member] })
-    expect(cluster.warnings).toEqual([expect.stringContaining('same source text')])
+    await cluster.deploy({ ...release(2), version }, { members: [member] })
+    const charged = { onNewMember: await cluster.commandsWith({ member }).charge(), onOldLeader: await cluster.commands.charge() }
+    expect(charged).toEqual({ onNewMember: 102, onOldLeader: 101 })
   })
 })
 

@@ -31,7 +31,7 @@ const COUNT = `async function count() {
     if (!((await store.increment('large').catch((error) => error)) instanceof BalsaError)) throw new Error('no BalsaError')
     await store.close()
   }
-  const own = await replicate({ dataDir: DATA + '/own', ...cluster, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
+  const own = await replicate({ dataDir: DATA + '/own', ...cluster, version: 1, initial: { n: 0 }, commands: { add: (state) => ++state.n } })
   counts.push(await own.commands.add())
   await own.close()
   return counts.join()
@@ -67,7 +67,7 @@ export async function jest(project) {
     // balsa/service has only types.
     test.each(${JSON.stringify(ENTRIES)})('%s', (name) => expect(Object.keys(require(name)).length > 0).toBe(name !== 'balsa/service'))
     test('testCluster', async () => {
-      const cluster = await require('balsa').testCluster({ initial: { n: 0 }, commands: { add: (state) => ({ n: ++state.n }) } })
+      const cluster = await require('balsa').testCluster({ version: 1, initial: { n: 0 }, commands: { add: (state) => ({ n: ++state.n }) } })
       expect(await cluster.commands.add()).toStrictEqual({ n: 1 })
     })
     test('a second copy', () => {

@@ -41,8 +41,10 @@ export async function single(old) {
   if (old.isAtLeast('0.3.0')) await app.backup('backup')
 }
 
-const openThree = ({ balsa }, optionsOf, folder = '.') =>
-  Promise.all(IDS.map((id) => balsa.replicate({ id, members: membersOf(IDS), dataDir: `${folder}/${id}`, ...optionsOf(id) })))
+function openThree(old, optionsOf, folder = '.') {
+  const common = { members: membersOf(IDS), ...(old.isAtLeast('0.12.0') && { version: 1 }) }
+  return Promise.all(IDS.map((id) => old.balsa.replicate({ ...common, id, dataDir: `${folder}/${id}`, ...optionsOf(id) })))
+}
 
 /** Two killed members, and c, which was closed before the first command. */
 export async function cluster(old) {

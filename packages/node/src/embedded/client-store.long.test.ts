@@ -133,7 +133,9 @@ describe('clients at the peer port', { timeout: 60_000 }, () => {
   })
 
   it('are refused by replicate, and by a store without a secret', async () => {
-    const counter = await kept(replicate({ id: 'a', members, secret, dataDir: join(root, 'r'), initial: {}, commands: { none: () => 0 } }))
+    const counter = await kept(
+      replicate({ id: 'a', members, secret, dataDir: join(root, 'r'), version: 1, initial: {}, commands: { none: () => 0 } }),
+    )
     await expect(connect({ members, secret, ...QUICKLY })).rejects.toThrow(/accepts no clients: it belongs to replicate/)
     await counter.close()
     await kept(openStore({ id: 'a', members, dataDir: join(root, 'a'), worker: false }))

@@ -8,7 +8,7 @@ import { replicate } from '../../../replicate/src/replicate.js'
 async function program() {
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-aliases-'))
   onTestFinished(() => rm(dataDir, { recursive: true }))
-  return { dataDir, initial: { n: 0 }, commands: { add: (state: { n: number }) => ++state.n } }
+  return { dataDir, version: 1, initial: { n: 0 }, commands: { add: (state: { n: number }) => ++state.n } }
 }
 
 it("takes the store's deadlineMs, and has its stopped and memberId", async () => {

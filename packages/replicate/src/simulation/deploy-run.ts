@@ -30,6 +30,7 @@ function programOf(release: number, hang: () => void): Definition<State, Command
     return hasField ? state.calls.push([id, caller, release, state.needed]) : -1
   }
   return {
+    version: release,
     initial: { calls: [], needed: 0, deleted: true, ...Object.fromEntries(all.map((each) => [`field${each}`, each])) },
     migrations: Object.fromEntries(all.map((each) => [`migration${each}`, migrationOf(each)])),
     commands: { record, hang, drop: (state) => delete state['deleted'] },
