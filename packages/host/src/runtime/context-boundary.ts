@@ -6,7 +6,7 @@
 import { types } from 'node:util'
 import { isInOwnCall, ownCall } from '@balsa/raft/internal'
 import { bindContext, outsideContext } from './async-context.js'
-import { REPLICA_CALLS, STORE_CALLS, trace, type Tracing, tracedHandler } from './tracing.js'
+import { REPLICA_CALLS, STORE_CALLS, trace, type Tracing, tracedHandlers } from './tracing.js'
 import { traced, withCallingFunction } from './update-context.js'
 
 interface Rule {
@@ -107,7 +107,7 @@ function guardedMethod(object: Methods, name: string | symbol, rule: Rule): Meth
   const guarded = (given: unknown[]): unknown => {
     if (isOnlyTraced) return ownCall(object, holder[name], given)
     // A run is traced inside its handler's context, so that the handler sees the context that a subscriber enters.
-    const unbound = jobsOf === undefined ? given : given.map((each) => tracedHandler(each, String(jobsOf(object, given))))
+    const unbound = jobsOf === undefined ? given : tracedHandlers(given, String(jobsOf(object, given)))
     const args = unbound.map(bindsOptions ? bindOptions : bindContext)
     const call = (): unknown => Reflect.apply(holder[name] as Method, object, args)
     const result = staysInContext ? call() : outsideContext(call)

@@ -45,12 +45,13 @@ export function trace<Given>(channel: Tracing, message: Message, run: (given: Gi
     )
 }
 
-/** Wraps the handler of a queue or a schedule. Returns any other value as it is, so that the usual validation sees it. */
-export function tracedHandler(handler: unknown, name: string): unknown {
-  if (typeof handler !== 'function') return handler
-  const handle = handler as (job: RunningJob) => unknown
-  return (job: RunningJob): unknown => (JOB_RUNS.hasSubscribers ? traceRun(handle, job, name) : handle(job))
-}
+/** Wraps the handler among the arguments of `work` or `cron`. */
+export const tracedHandlers = (args: readonly unknown[], name: string): unknown[] =>
+  args.map((each) => {
+    if (typeof each !== 'function') return each
+    const handle = each as (job: RunningJob) => unknown
+    return (job: RunningJob): unknown => (JOB_RUNS.hasSubscribers ? traceRun(handle, job, name) : handle(job))
+  })
 
 interface RunningJob {
   readonly signal: AbortSignal
