@@ -49,7 +49,7 @@ export type Fields = readonly (readonly [name: string, value: string])[]
 
 export interface MemberView {
   readonly id: number
-  readonly state: Role | 'learner' | 'joining' | 'removed' | 'starting' | 'repairing' | 'paused' | 'down'
+  readonly state: Role | 'learner' | 'joining' | 'notAdded' | 'removed' | 'starting' | 'repairing' | 'paused' | 'down'
   readonly term: number
   readonly votedFor: number | null
   /** When the election timer fires; null if none runs. */

@@ -33,6 +33,8 @@ export class Cluster {
   readonly say: Say = (level, text) => void this.events.push({ atMs: Math.ceil(this.world.nowMs), level, text })
   readonly narrator: Narrator = new Narrator(this.say, (id) => this.clients.readsAt(id))
   readonly committed: CommittedLog = new CommittedLog(this.narrator, (check, text) => this.world.report(check, text))
+  /** For each member that is being added, the time at which that request times out. */
+  readonly additions = new Map<number, number>()
   readonly world: CheckedWorld
   readonly traffic: Traffic
   readonly clients: Clients

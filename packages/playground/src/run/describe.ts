@@ -51,7 +51,10 @@ function describeCommand(command: Command): EntryLabel {
   }
 }
 
-/** Decodes a peer message. Returns null for the periodic `position` messages of self-repair, which would crowd out Raft's messages. */
+/**
+ * Decodes a peer message. Returns null for the periodic `position` messages of self-repair, and for the calls with which members compare
+ * versions and test links. They would crowd out Raft's messages.
+ */
 export function describeMessage(bytes: Uint8Array): MessageContent | null {
   if (isRepairMessage(bytes)) {
     const { kind, ...fields } = decodeRepairMessage(bytes)
@@ -59,6 +62,7 @@ export function describeMessage(bytes: Uint8Array): MessageContent | null {
   }
   if (isReplicaMessage(bytes)) {
     const { type, ...fields } = decodeReplicaMessage(bytes)
+    if (type === 'call' || type === 'callResponse') return null
     return { name: nameOf(type), kind: 'other', reply: type.endsWith('Response') ? 'yes' : null, fields: fieldsOf(fields) }
   }
   if (MESSAGE_TYPES[bytes[0] ?? 0] === undefined) return { name: 'Peer message', kind: 'other', reply: null, fields: fieldsOf({ bytes }) }

@@ -6,7 +6,7 @@ import type { SimMember } from '@balsa/sim/internal'
 import type { EntryView, Fields, Frame, MemberView } from '../protocol.js'
 import type { Cluster } from './cluster.js'
 import { textOf } from './describe.js'
-import { isRemoved, possibleActions } from './perform.js'
+import { isListed, isRemoved, possibleActions } from './perform.js'
 
 const SHOWN_ENTRIES = 64
 const encoder = new TextEncoder()
@@ -40,13 +40,15 @@ function beyondRepair({ committed, world }: Cluster): number[] {
   return 2 * (voters.length - corrupt.length) > voters.length ? [] : corrupt
 }
 
+const isBeingAdded = ({ id }: SimMember, { additions, world }: Cluster): boolean => world.nowMs < (additions.get(id) ?? 0)
+
 function stateOf(cluster: Cluster, member: SimMember, core: RaftCore | null): MemberView['state'] {
   if (member.life === null) return 'down'
   if (member.life.paused) return 'paused'
   if (core === null) return member.repair.isRepairing ? 'repairing' : 'starting'
   if (core.role === 'leader') return 'leader'
   if (isRemoved(member, cluster)) return 'removed'
-  if (core.configuration.members.length === 0) return 'joining'
+  if (core.configuration.members.length === 0) return isListed(member, cluster) || isBeingAdded(member, cluster) ? 'joining' : 'notAdded'
   return core.configuration.learners.includes(member.id) ? 'learner' : core.role
 }
 

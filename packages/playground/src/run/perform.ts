@@ -16,7 +16,7 @@ const CHANGE_TIMEOUT_MS = 3000
 const CORRUPTED_BYTE = 60
 
 const isActive = ({ running, life }: SimMember): boolean => running && life?.paused === false
-const isListed = ({ id }: SimMember, { committed, world }: Cluster): boolean =>
+export const isListed = ({ id }: SimMember, { committed, world }: Cluster): boolean =>
   (committed.configuration ?? world.founding).members.some((listed) => listed.id === id)
 export const isRemoved = ({ id }: SimMember, { committed }: Cluster): boolean => committed.configuration?.removed.includes(id) === true
 
@@ -138,19 +138,25 @@ function addMember(cluster: Cluster): string {
   const waiting = world.members.find((member) => !isListed(member, cluster) && !isRemoved(member, cluster))
   const id = waiting?.id ?? world.members.length + 1
   if (id > LIMITS.memberId) throw new ActionRefusal(`A run has at most ${LIMITS.memberId} members, including removed ones.`)
-  const sentence = changeMembership(cluster, { type: 'add', member: memberOf(id), promote: true, witness: false }, `add m${id}`)
+  const change = { type: 'add', member: memberOf(id), promote: true, witness: false } as const
+  const sentence = changeMembership(cluster, change, `add m${id}`, () => cluster.additions.delete(id))
+  // A leader that crashes never responds.
+  cluster.additions.set(id, world.nowMs + CHANGE_TIMEOUT_MS)
   const member = waiting ?? world.join(false)
   member.start()
   return sentence
 }
 
-function changeMembership({ leader, world, say }: Cluster, change: MembershipChange, what: string): string {
+function changeMembership({ leader, world, say }: Cluster, change: MembershipChange, what: string, onFailure?: () => void): string {
   const member = world.find(leader?.id ?? 0)
   if (member === undefined || !isActive(member))
     throw new ActionRefusal('A membership change needs a running leader. Play on until there is one.')
   member.life?.changeMembership?.([change], { timeoutMs: CHANGE_TIMEOUT_MS }).then(
     () => say('major', `The change to ${what} is committed.`),
-    (error: unknown) => say('major', `The change to ${what} fails: ${messageOf(error)}.`),
+    (error: unknown) => {
+      onFailure?.()
+      say('major', `The change to ${what} fails: ${messageOf(error)}.`)
+    },
   )
   return `m${member.id} is asked to ${what}.`
 }

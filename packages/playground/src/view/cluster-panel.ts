@@ -29,11 +29,13 @@ const adviceFor = (corrupt: readonly number[]): string =>
   'stops, because going on could lose committed writes. To continue, go back to before the damage, or start a new cluster.'
 
 export function ClusterPanel(props: Props): ComponentChild {
+  const outside = props.frame.members.find(({ state }) => state === 'notAdded')
   return panel(
     'cluster',
     'Cluster',
     hint(settingsOf(SCENARIOS[props.frame.link.scenario]) || 'Each ring is an election timer'),
     props.frame.beyondRepair.length > 0 && h('p', { class: 'advice', role: 'status' }, adviceFor(props.frame.beyondRepair)),
+    outside !== undefined && h('p', { class: 'advice', role: 'status' }, `Adding m${outside.id} has failed. Add member tries it again.`),
     h(Diagram, props),
     h(
       'ul',

@@ -20,6 +20,22 @@ const ENTRIES = [
   ],
   ['conf, joint', 'A change of membership.'],
 ] as const
+const MESSAGES = [
+  ['vote', 'A candidate asks for a vote. A pre-vote only asks whether it would get one.'],
+  ['append', 'The leader sends log entries.'],
+  ['snapshot', 'The leader sends its state in place of entries that it has compacted.'],
+  ['heartbeat', 'The leader keeps its followers from starting an election, and confirms reads.'],
+  ['others', 'The list names them: a forwarded write, a read index, a handover or a step of a repair.'],
+  ['not shown', "The clients' requests, and the calls with which members compare versions, test links and copy state."],
+] as const
+const STATES = [
+  ['pre-candidate', 'It asks whether it could win, before it raises its term.'],
+  ['joining', 'It is being added, and has not received the configuration yet.'],
+  ['not added', 'The request to add it has failed, so it runs outside the cluster.'],
+  ['learner', 'It receives the log, and gets a vote once it has caught up.'],
+  ['repairing', 'Its log is corrupt, and it needs an intact copy from the others.'],
+  ['removed', 'It is no longer a member, and stops when it learns that.'],
+] as const
 
 function source({ files, ranges }: PageData, { file, name }: Reference): ComponentChild {
   const [first, last] = ranges[`${file}#${name}`] ?? [0, 0]
@@ -76,6 +92,10 @@ function contentOf(props: Props): readonly [title: string, body: ComponentChild]
       h('p', null, ABOUT),
       h('h3', null, 'Log entries'),
       fieldList(ENTRIES, 'glossary'),
+      h('h3', null, 'Messages'),
+      fieldList(MESSAGES, 'glossary'),
+      h('h3', null, 'Members'),
+      fieldList(STATES, 'glossary'),
       h('h3', null, 'Keyboard'),
       fieldList(SHORTCUTS, 'glossary'),
     ],

@@ -3,9 +3,10 @@ import { type ComponentChild, h } from 'preact'
 import type { Fields, MemberView } from '../protocol.js'
 
 const TERM_COLOURS = 6
+const STATE_NAMES: Partial<Record<MemberView['state'], string>> = { preCandidate: 'pre-candidate', notAdded: 'not added' }
 
 export const termClass = (term: number): string => (term === 0 ? '' : `term-${((term - 1) % TERM_COLOURS) + 1}`)
-export const stateName = ({ state }: MemberView): string => (state === 'preCandidate' ? 'pre-candidate' : state)
+export const stateName = ({ state }: MemberView): string => STATE_NAMES[state] ?? state
 
 export function button(label: ComponentChild, onClick: () => void, attributes: Record<string, unknown> = {}): ComponentChild {
   return h('button', { type: 'button', onClick, ...attributes }, label)

@@ -42,7 +42,9 @@ export function handleKey(app: Controller, event: KeyboardEvent): void {
   const { key, target } = event
   if (event.ctrlKey || event.metaKey || event.altKey || app.dialog !== null || !(target instanceof Element)) return
   // Skip the shortcut if the focused control uses this key itself.
-  if (target.matches('input[type=text]') || target.matches(key === ' ' ? PRESSED_BY_SPACE : 'select')) return
+  if (target.matches('input[type=text]') || (key === ' ' && target.matches(PRESSED_BY_SPACE))) return
+  // A list keeps the focus after a choice. Typing would choose another option, so only Up, Down and Enter are left to it.
+  if (key.length === 1 && target.matches('select')) event.preventDefault()
   if (key.startsWith('Arrow') && target.matches('[type=range], .log-scroll:focus-visible')) return
   if (app.frame?.members.some(({ id }) => `${id}` === key) === true) return app.set({ member: Number(key) })
   const action = ACTIONS[key.toLowerCase()]

@@ -3,7 +3,7 @@ import { SCENARIO_NAMES, SCENARIOS } from '../lessons/scenarios.js'
 import { startOf } from '../link.js'
 import { ClientsPanel, EventsPanel, MessagesPanel } from './activity-panels.js'
 import { ClusterPanel } from './cluster-panel.js'
-import type { Controller } from './controller.js'
+import type { Controller, Props } from './controller.js'
 import { Dialog } from './dialog.js'
 import { button, hint } from './elements.js'
 import { FaultsPanel } from './faults-panel.js'
@@ -11,7 +11,10 @@ import { CheckerPanel, GuidePanel } from './guide-panels.js'
 import { LogsPanel } from './logs-panel.js'
 import { PlaybackBar } from './playback-bar.js'
 
-const PANELS = [GuidePanel, CheckerPanel, ClusterPanel, LogsPanel, FaultsPanel, ClientsPanel, MessagesPanel, EventsPanel]
+/** The diagram and its controls form a column of their own, so that no button moves when another panel grows. */
+const MembersColumn = (props: Props): ComponentChild => h('div', { class: 'column' }, h(ClusterPanel, props), h(FaultsPanel, props))
+
+const PANELS = [GuidePanel, CheckerPanel, MembersColumn, LogsPanel, ClientsPanel, MessagesPanel, EventsPanel]
 
 function toggleTheme(): void {
   const { style } = document.documentElement
