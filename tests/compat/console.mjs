@@ -115,7 +115,7 @@ async function watches({ cluster, checks }, browser) {
     await browser.type('Prefix', 'shop/')
     await browser.evaluate(`document.activeElement.form.requestSubmit()`)
     await browser.reads('Watching shop/.')
-    equal(await browser.page.getByRole('columnheader').allInnerTexts(), ['Time', 'Revision', 'Event', 'Key', 'Value'])
+    equal(await browser.page.getByRole('columnheader').allInnerTexts(), ['Received', 'Revision', 'Event', 'Key', 'Value'])
   })
   await checks.check('a hidden tab closes its watch, and catches up when it is shown again', async () => {
     const hide = (/** @type {boolean} */ isHidden) =>

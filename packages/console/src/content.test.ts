@@ -1,15 +1,15 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fromText } from './bytes.js'
-import { bestFormat, headOf, isCrlfText, preview, read, write } from './content.js'
+import { bestFormat, FORMATS, headOf, preview, read, write } from './content.js'
 
 describe("a key's value", () => {
   it('round-trips a value through the editor unchanged', async () => {
     await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.string({ unit: 'binary' }).map(fromText)), (value) => {
-        for (const format of ['text', 'hex'] as const) {
+        for (const format of FORMATS) {
           const written = write(value, format)
-          if (written !== null) expect(read(written, format, value, isCrlfText(value))).toEqual(value)
+          if (written !== null) expect(read(written, format, value)).toEqual(value)
         }
       }),
     )
@@ -27,7 +27,7 @@ describe("a key's value", () => {
   it('treats a value with CRLF line endings as text, and keeps them when it is edited', () => {
     const value = fromText('a\r\nb\r\n')
     expect([bestFormat(value), bestFormat(headOf(value, 5)), write(value, 'text')]).toEqual(['text', 'text', 'a\nb\n'])
-    expect(read('a\nb\nc\n', 'text', value, isCrlfText(value))).toEqual(fromText('a\r\nb\r\nc\r\n'))
+    expect(read('a\nb\nc\n', 'text', value)).toEqual(fromText('a\r\nb\r\nc\r\n'))
   })
 
   it('opens a value in the most readable format', () => {
@@ -46,16 +46,28 @@ describe("a key's value", () => {
   })
 
   it('rejects input that is not valid in the selected format', () => {
-    expect([read('{', 'json'), read('0', 'hex')]).toEqual([
+    expect([read('{', 'json', fromText('')), read('0', 'hex', fromText(''))]).toEqual([
       expect.stringMatching(/not valid JSON/),
       expect.stringMatching(/not hexadecimal/),
     ])
   })
 
-  it('keeps single-line JSON on one line after editing', () => {
-    const [one, several] = [fromText('{"a":1}'), fromText('{\n"a":1}')]
-    const shown = write(one, 'json') ?? ''
-    expect([read(shown, 'json', one), read(shown, 'json', several), read(shown, 'json')]).toEqual([one, fromText(shown), fromText(shown)])
+  it.each([
+    ['{"a":1,"b":[2,3]}', true],
+    ['{"a": 1, "b": [2, 3]}', true],
+    ['{"a":1,"b":"x, y: z"}\n', true],
+    ['{"a": 1, "b": 2}\r\n', true],
+    [' {"a" : 1,  "b":[ ]}', false],
+    ['{\n\t"a": 1,\n\t"b": [2, 3]\n}\n', false],
+    ['{\r\n    "a": 1\r\n}\r\n', false],
+  ])('changes only the edited bytes of the JSON %j', (stored, isIndented) => {
+    const shown = write(fromText(stored), 'json') ?? ''
+    expect(shown.startsWith('{\n  "a": 1,\n')).toBe(isIndented)
+    expect(read(shown.replace('1', '77'), 'json', fromText(stored))).toEqual(fromText(stored.replace('1', '77')))
+  })
+
+  it('stores new JSON as it was typed', () => {
+    expect(read('{\n "a": 1 }', 'json', fromText(''))).toEqual(fromText('{\n "a": 1 }'))
   })
 
   it('previews a value on one line', () => {

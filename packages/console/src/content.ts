@@ -14,34 +14,43 @@ const HEX_LINE = 16
 /**
  * Whether every line of the value ends with CRLF. A text field holds only LF, so `write` converts such text and `read` converts it back.
  */
-export function isCrlfText(value: Uint8Array): boolean {
+function isCrlfText(value: Uint8Array): boolean {
   const text = toText(value) ?? ''
   return text.includes('\r\n') && !/(?<!\r)\n/.test(text)
 }
 
-/** Formats a value for the editor. Returns null if it cannot be shown in this format. */
+/**
+ * Returns a function that lays out JSON as `stored` is laid out, if that is one line with regular spacing. Otherwise returns null: the
+ * whitespace of such a value could not be restored after indenting it.
+ */
+function layoutOf(stored: string): ((json: string) => string) | null {
+  const line = stored.trimEnd()
+  const space = ['', ' '].find((each) => line !== '' && compactJson(line, each) === line)
+  return space === undefined ? null : (json) => compactJson(json, space) + stored.slice(line.length)
+}
+
+/** Formats a value for the editor. Returns null if it cannot be shown in this format. JSON is indented only if `read` can undo that. */
 export function write(value: Uint8Array, format: Format): string | null {
   if (format === 'hex') return (value.toHex().match(new RegExp(`.{1,${2 * HEX_LINE}}`, 'g')) ?? []).map(inPairs).join('\n')
   const raw = toText(value)
   const text = raw !== null && isCrlfText(value) ? raw.replaceAll('\r\n', '\n') : raw
   if (text === null || UNFIT.test(text)) return null
-  return format === 'json' ? indentJson(text) : text
+  if (format === 'text') return text
+  const indented = indentJson(text)
+  return indented === null || layoutOf(text) !== null ? indented : text
 }
 
 const inPairs = (line: string): string => line.replace(/..(?=.)/g, '$& ')
 
-const NEW_LINE = 0x0a
 const CARRIAGE_RETURN = 0x0d
 
-/**
- * Parses the editor's text into bytes, or returns an error message. JSON is compacted if the stored value `before` was on one line, because
- * it was indented only for display.
- */
-export function read(text: string, format: Format, before: Uint8Array | null = null, crlf = false): Uint8Array | string {
+/** Parses the editor's text into bytes, or returns an error message. It restores what `write` has changed to show the value `before`. */
+export function read(text: string, format: Format, before: Uint8Array): Uint8Array | string {
   if (format === 'hex') return fromHex(text) ?? 'This is not hexadecimal: two digits for each byte are needed.'
   if (format === 'json' && indentJson(text) === null) return 'This is not valid JSON. Switch to Text to store it anyway.'
-  if (format === 'json' && before !== null && !before.includes(NEW_LINE)) return fromText(compactJson(text))
-  return fromText(crlf ? text.replaceAll('\n', '\r\n') : text)
+  const layOut = format === 'json' ? layoutOf(write(before, 'text') ?? '') : null
+  const laidOut = layOut?.(text) ?? text
+  return fromText(isCrlfText(before) ? laidOut.replaceAll('\n', '\r\n') : laidOut)
 }
 
 /** Returns the most readable format for the value. */

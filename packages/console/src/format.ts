@@ -66,8 +66,11 @@ export function indentJson(text: string): string | null {
     .join('')
 }
 
-/** Removes the whitespace between JSON tokens. */
-export const compactJson = (text: string): string => tokensOf(text).join('')
+/** Puts JSON on one line, with `space` after each comma and colon and no other whitespace between its tokens. */
+export const compactJson = (text: string, space = ''): string =>
+  tokensOf(text)
+    .map((word) => (word === ',' || word === ':' ? word + space : word))
+    .join('')
 
 /** Splits valid JSON into tokens. An empty array or object is one token. */
 const tokensOf = (text: string): readonly string[] =>

@@ -34,7 +34,8 @@ export async function readLeases(gateway: Gateway, limit: number, from = ''): Pr
   return { leases: found.filter((lease) => lease !== null), total: leases.length, next: ids[limit] ?? null }
 }
 
-async function readLease(gateway: Gateway, id: string): Promise<Lease | null> {
+/** Returns null if the lease has ended. */
+export async function readLease(gateway: Gateway, id: string): Promise<Lease | null> {
   interface TimeToLive {
     readonly TTL?: string
     readonly grantedTTL?: string

@@ -19,7 +19,11 @@ export class Value<T> {
 
   /** Calls `listener` now, and after every change. */
   watch(listener: (value: T) => void): void {
-    this.#listeners.add(listener)
+    this.onChange(listener)
     listener(this.#current)
+  }
+
+  onChange(listener: (value: T) => void): void {
+    this.#listeners.add(listener)
   }
 }

@@ -105,6 +105,7 @@ const pause = (signal: AbortSignal): Promise<void> =>
 
 /** An event as the list displays it. */
 export interface Line {
+  /** When the page received the event. A watch does not tell when it happened. */
   readonly atMs: number
   readonly type: WatchEvent['type'] | 'message' | 'gap'
   readonly revision: number
@@ -129,6 +130,12 @@ export function lineOf({ type, entry }: WatchEvent, atMs: number): Line {
 export const gapLine = (from: number, to: number, atMs: number): Line => {
   const value = `Events from revision ${formatCount(from)} on were compacted before this page could read them.`
   return { atMs, type: 'gap', revision: to, key: '', value }
+}
+
+/** Returns the line that marks where the user stopped a watch, which has since begun again at the current revision. */
+export const stopLine = ({ from }: WatchPosition, atMs: number): Line => {
+  const value = 'The watch was stopped here. Events until it began again are not shown.'
+  return { atMs, type: 'gap', revision: from - 1, key: '', value }
 }
 
 /** Keeps the newest lines and counts all events. While it is paused with `hold`, `lines` does not change. */

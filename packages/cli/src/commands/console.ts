@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { messageOf, shellWord } from '@balsa/util/internal'
+import { messageOf } from '@balsa/util/internal'
 import { ConsoleProxy } from '../console-proxy.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -31,7 +31,7 @@ export async function serveConsole(flags: CommonFlags & { readonly port?: string
   )
   const { socket } = await members.dial()
   socket.destroy()
-  const proxy = new ConsoleProxy(members, options.directory === undefined ? writtenEndpoints(options) : options.endpoints.map(shellWord))
+  const proxy = new ConsoleProxy(members, options.directory === undefined ? writtenEndpoints(options) : options.endpoints)
   const url = await proxy.listen(Number(port)).catch((error: unknown) => {
     throw new UsageError(`--port ${port}: ${messageOf(error)}; choose another port`)
   })

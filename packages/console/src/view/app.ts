@@ -46,11 +46,19 @@ function endpoint(): string {
 function createContext(isLoginWanted: Value<boolean>): Context {
   const gateway = new Gateway()
   const login = new Value(0)
+  const userChanges = new Value(0)
+  const askForLogin = (reason: string): void => {
+    const { user } = gateway
+    showLogIn(gateway, user === null ? reason : `${reason} Logging in as another user discards unsaved changes.`, () => {
+      if (user !== null && user !== gateway.user) userChanges.set(userChanges.current + 1)
+      login.set(login.current + 1)
+    })
+  }
   const explain = (error: unknown, attempt: string): string => {
     if (isDenied(error)) return `${gateway.user ?? 'This user'} has no permission to ${attempt}.`
     if (needsLogin(error)) {
       isLoginWanted.set(true)
-      showLogIn(gateway, error.message, () => login.set(login.current + 1))
+      askForLogin(error.message)
     }
     return messageOf(error)
   }
@@ -62,6 +70,8 @@ function createContext(isLoginWanted: Value<boolean>): Context {
     sampledAtMs: new Value(Date.now()),
     mayChange: new Value(false),
     login,
+    userChanges,
+    askForLogin,
     explain,
   }
 }
@@ -101,7 +111,7 @@ function header(context: Context, isLoginWanted: Value<boolean>, links: readonly
   const allow = h('input', { type: 'checkbox', role: 'switch', onchange: () => mayChange.set(allow.checked) })
   const logIn = button('', () => {
     const reason = gateway.user === null ? 'This cluster requires a login.' : `You are logged in as ${gateway.user}.`
-    showLogIn(gateway, reason, () => login.set(login.current + 1))
+    context.askForLogin(reason)
   })
   // A reload discards the token, and the values, events and leases that this user has read.
   const logOut = button('', () => location.reload())

@@ -21,6 +21,10 @@ export interface Context {
   readonly mayChange: Value<boolean>
   /** A counter that changes after each login. */
   readonly login: Value<number>
+  /** A counter that changes, before `login`, when one user replaces another. Screens must then drop all that they have read. */
+  readonly userChanges: Value<number>
+  /** Opens the login dialog. */
+  readonly askForLogin: (reason: string) => void
   /**
    * Returns an error as a sentence, and opens the login dialog if a login is missing. `attempt` completes "ann has no permission to",
    * because a member's refusal names neither the user nor the permission.

@@ -26,7 +26,7 @@ export interface Question {
 export function confirm({ title, text, act, typed, more }: Question): Promise<boolean> {
   const yes = h('button', { type: 'submit', class: 'danger', disabled: typed !== undefined }, act)
   const no = h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel')
-  const field = h('input', { autocomplete: 'off', spellcheck: 'false', oninput: () => (yes.disabled = field.value.trim() !== typed) })
+  const field = h('input', { spellcheck: 'false', oninput: () => (yes.disabled = field.value.trim() !== typed) })
   const asked = typed === undefined ? [] : [h('label', {}, `Type ${typed} to confirm`, field)]
   const form = h('form', {}, h('p', {}, text), ...asked, ...(more === undefined ? [] : [more]), h('div', { class: 'row end' }, no, yes))
   const dialog = open(title, form)

@@ -19,12 +19,16 @@ export function setAttribute(element: Element, name: string, value: string | num
   else if (element.getAttribute(name) !== text) element.setAttribute(name, text)
 }
 
+/** After Back or a reload, a browser would restore a control's former state without an event, and the page would not know of it. */
+const CONTROLS = new Set(['input', 'select', 'textarea'])
+
 /** Creates an element. A function such as `onclick` becomes a listener, true an empty attribute, and false no attribute. */
 export const h = <Name extends keyof HTMLElementTagNameMap>(
   name: Name,
   attributes: Attributes = {},
   ...children: readonly Child[]
-): HTMLElementTagNameMap[Name] => fill(document.createElement(name), attributes, children)
+): HTMLElementTagNameMap[Name] =>
+  fill(document.createElement(name), CONTROLS.has(name) ? { autocomplete: 'off', ...attributes } : attributes, children)
 
 export const svg = <Name extends keyof SVGElementTagNameMap>(
   name: Name,

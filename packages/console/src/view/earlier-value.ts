@@ -15,11 +15,9 @@ export class EarlierValue {
   #entry: Entry | null = null
 
   /** `take` receives a previous value that the user copies to the editor. */
-  constructor(context: Context, take: (value: Uint8Array) => void) {
+  constructor(context: Context, take: (value: Uint8Array) => Promise<void>) {
     this.#context = context
-    this.#take = button('Copy to editor', () => {
-      if (this.#entry !== null) take(this.#entry.value)
-    })
+    this.#take = button('Copy to editor', () => (this.#entry === null ? undefined : take(this.#entry.value)))
   }
 
   allow(isEditable: boolean): void {

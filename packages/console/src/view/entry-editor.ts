@@ -2,7 +2,7 @@
  * Shows and edits one key. Every key gets its own editor, so that no text, message or conflict can outlive its key. Writes are conditional,
  * so they never silently overwrite another client's change.
  */
-import { parseKey, showKey } from '../bytes.js'
+import { showKey } from '../bytes.js'
 import { formatBytes, formatCount, formatDuration } from '../format.js'
 import { type Change, deleteIfUnchanged, type Entry, putIfUnchanged, readEntry } from '../keys.js'
 import { secondsLeft } from '../leases.js'
@@ -12,11 +12,14 @@ import type { Context } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, facts, h, setText } from './dom.js'
 import { EarlierValue } from './earlier-value.js'
+import { KeyField } from './key-field.js'
 import { ValueField } from './value-field.js'
 
 export interface EditorHandlers {
   /** The key was written or deleted, or may have been, so the list may be out of date. */
   onChanged(): void
+  /** The key was read. Its mod revision is 0 if it does not exist. */
+  onRead(key: Uint8Array, modRevision: number): void
   /** A new key now has its name. */
   onNamed(): void
   /** A write has failed after this editor was closed. */
@@ -30,8 +33,8 @@ export class EntryEditor {
   readonly #context: Context
   readonly #handlers: EditorHandlers
   readonly #title = h('h2', { class: 'key-name', tabindex: -1 }, 'New key')
-  readonly #keyField = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', oninput: () => this.#renamed() })
-  readonly #keyLabel = h('label', {}, 'Key', this.#keyField)
+  readonly #keyField = new KeyField('', () => this.#renamed())
+  readonly #keyLabel = h('div', {}, h('label', {}, 'Key', this.#keyField.input), this.#keyField.escapes)
   readonly #facts = h('div')
   readonly #value = new ValueField(() => this.#edited())
   readonly #status = h('p', { class: 'note', role: 'status' })
@@ -49,6 +52,8 @@ export class EntryEditor {
   #key: Uint8Array | null = null
   /** The entry on which the text is based, or null if the key does not exist or could not be read. */
   #entry: Entry | null = null
+  /** The entry whose lease was reported to have ended. */
+  #ended: Entry | null = null
   /** Counts reads and writes, so that a read never replaces the result of a later one. */
   #requests = 0
   #isWriting = false
@@ -57,8 +62,10 @@ export class EntryEditor {
   constructor(context: Context, handlers: EditorHandlers, key: Uint8Array | null, prefix: Uint8Array) {
     this.#context = context
     this.#handlers = handlers
-    this.#earlier = new EarlierValue(context, (value) => this.#value.enter(value))
-    this.#keyField.value = showKey(prefix)
+    this.#earlier = new EarlierValue(context, async (value) => {
+      if (await this.mayLeave()) this.#value.enter(value)
+    })
+    this.#keyField.key = prefix
     const actions = h('div', { class: 'row' }, this.#save, this.#delete, this.#reload, this.#earlier.button)
     const below = [actions, this.#status, this.#conflict, this.#earlier.element, this.#same]
     this.element = h('div', {}, this.#title, this.#keyLabel, this.#facts, this.#value.element, ...below)
@@ -81,7 +88,7 @@ export class EntryEditor {
   }
 
   focus(): void {
-    ;(this.#key === null ? this.#keyField : this.#title).focus()
+    ;(this.#key === null ? this.#keyField.input : this.#title).focus()
   }
 
   /** Reads the key again. Unsaved changes stay, and saving them then shows the conflict. */
@@ -92,7 +99,9 @@ export class EntryEditor {
     const isCurrent = (): boolean => request === this.#requests && this.element.isConnected
     try {
       const now = await readEntry(this.#context.gateway, key)
-      if (!isCurrent() || (now !== null && now.modRevision === this.#entry?.modRevision)) return
+      if (!isCurrent()) return
+      this.#handlers.onRead(key, now?.modRevision ?? 0)
+      if (now !== null && now.modRevision === this.#entry?.modRevision) return
       if (!this.isTouched) this.#show(now, now === null ? 'There is no such key.' : '')
       else setText(this.#status, now === null ? 'The key was deleted after you began to edit it.' : `${MODIFIED}.`)
     } catch (error) {
@@ -110,9 +119,16 @@ export class EntryEditor {
     const seconds = await secondsLeft(this.#context.gateway, entry.lease).catch(() => undefined)
     if (entry !== this.#entry) return
     setText(this.#facts.querySelector('dl > :last-child > dd') ?? this.#facts, expiryText(seconds))
-    if (seconds !== null || this.isTouched) return
+    if (seconds !== null) return
+    // Reading again would replace the status of unsaved changes at every poll.
+    if (this.isTouched) return this.#reportEnd(entry)
     await this.refresh()
     if (entry !== this.#entry) this.#handlers.onChanged()
+  }
+
+  #reportEnd(entry: Entry): void {
+    if (this.#ended !== entry) this.#handlers.onChanged()
+    this.#ended = entry
   }
 
   /** Shows the controls that the user may use, and the equivalent command. */
@@ -131,7 +147,7 @@ export class EntryEditor {
   }
 
   get #target(): Uint8Array {
-    return this.#key ?? parseKey(this.#keyField.value)
+    return this.#key ?? this.#keyField.key
   }
 
   get #isEditable(): boolean {
@@ -246,14 +262,22 @@ export class EntryEditor {
       this.#adopt(this.#target)
       this.#show(now, now === null ? 'There is no such key.' : '')
     })
-    const keep = button(now === null ? 'Create it again' : 'Overwrite', () => this.#store(now))
+    const lease = this.#entry?.lease ?? null
+    const create = lease === null ? 'Create it again' : 'Create it without expiry'
+    const keep = button(now === null ? create : 'Overwrite', () => this.#store(now))
     const title = this.#key === null && now !== null ? 'This key exists already' : MODIFIED
     setText(this.#mine, this.#value.text)
-    this.#showConflict('Nothing was written.', { title, mine: this.#mine, now, choices: [take, keep] })
+    this.#showConflict('Nothing was written.', {
+      title,
+      mine: this.#mine,
+      now,
+      consequence: expiryChange(lease, now),
+      choices: [take, keep],
+    })
   }
 
   #showDeleteConflict(now: Entry): void {
-    const keep = button('Keep it', () => this.#show(now, ''))
+    const keep = button('Keep it', () => (this.isTouched ? this.#setEntry(this.#entry, `${MODIFIED}.`) : this.#show(now, '')))
     const remove = button('Delete it anyway', () => this.#remove(now), { class: 'danger' })
     this.#showConflict('Nothing was deleted.', { title: MODIFIED, now, choices: [keep, remove] })
   }
@@ -263,6 +287,16 @@ export class EntryEditor {
     this.#conflict.replaceChildren(conflictOf(conflict))
     this.#conflict.scrollIntoView({ block: 'nearest' })
   }
+}
+
+/** Says how the key's expiry will differ from what the editor shows, which is that of `lease`, if a value is saved over `now`. */
+function expiryChange(lease: string | null, now: Entry | null): string {
+  const next = now?.lease ?? null
+  if (next === lease) return ''
+  if (next !== null) return `The key now has the lease ${next}. Your value would expire with it.`
+  return now === null
+    ? 'The key had a lease. If you create it again, it never expires.'
+    : 'The key no longer has a lease. Your value would never expire.'
 }
 
 /** `seconds` is null if the lease has ended, and undefined if it could not be read. */

@@ -15,6 +15,8 @@ export const NO_SELECTION: Selection = { key: '', isNew: false }
 export interface EntryPanelHandlers {
   /** The list may be out of date. */
   onChanged(): void
+  /** The key was read. Its mod revision is 0 if it does not exist. */
+  onRead(key: Uint8Array, modRevision: number): void
   /** A new key was saved, which has changed the selection. */
   onNamed(): void
   onBack(): void

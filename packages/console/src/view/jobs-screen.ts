@@ -26,6 +26,8 @@ const OVERDUE_MS = 2000
 /** A page has this many jobs in each state. */
 const PAGE_JOBS = 20
 const STATES = ['running', 'dead', 'waiting'] as const
+const DELETED = 'The job and its payload are deleted.'
+const ABORTED = 'Its handler is aborted, and cannot commit.'
 
 interface JobPage {
   readonly jobs: readonly JobInfo<unknown>[]
@@ -88,9 +90,10 @@ class Rows<Item> {
 class JobsScreen implements Screen {
   readonly element: HTMLElement
   readonly #context: Context
-  readonly #field = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', placeholder: 'all' })
+  readonly #field = h('input', { autocapitalize: 'none', spellcheck: 'false', placeholder: 'all' })
   readonly #status = h('p', { class: 'note', role: 'status' }, 'Loading …')
-  readonly #title = h('h2')
+  readonly #title = h('h2', { tabindex: -1 })
+  readonly #section = h('section', { class: 'queue' })
   readonly #about = h('p', { class: 'note' })
   readonly #trouble = h('p', { class: 'trouble', role: 'alert' })
   readonly #command = h('div')
@@ -114,6 +117,8 @@ class JobsScreen implements Screen {
   #search: (Namespaces & { readonly atMs: number }) | null = null
   #namespace = ''
   #selected = ''
+  /** Whether the selected queue's jobs must be scrolled into view once they are loaded. */
+  #isOpening = false
   readonly #queuePager = new Pager<NamespacedQueue>('Pages of queues', () => this.#loader.load())
   readonly #jobPager = new Pager<number>('Pages of jobs', () => this.#loader.load())
   /** Off by default, because listing a group reads the keys of all its jobs. */
@@ -137,7 +142,8 @@ class JobsScreen implements Screen {
     )
     const queues = [this.#status, this.#queues.element, this.#schedules.element, this.#queuePager.element]
     const jobs = [this.#title, this.#wholeLabel, this.#about, this.#trouble, this.#jobs.element, this.#jobPager.element]
-    this.element = h('div', {}, form, ...queues, ...jobs, this.#command)
+    this.#section.append(...jobs)
+    this.element = h('div', {}, form, ...queues, this.#section, this.#command)
     // This listener must run before the loader's, because another user may read other namespaces.
     context.login.watch(() => (this.#search = null))
     this.#loader = new Loader(context, {
@@ -145,6 +151,7 @@ class JobsScreen implements Screen {
       isPolled: true,
       read: () => this.#read(),
       show: (loaded) => this.#showLoaded(loaded),
+      clear: () => this.#clear(),
       fail: (error) => this.#showFailure(error),
     })
     // Hide the buttons instead of rebuilding the rows, which would close an open payload.
@@ -155,6 +162,7 @@ class JobsScreen implements Screen {
     if (namespace !== this.#namespace) this.#queuePager.reset()
     this.#namespace = this.#field.value = namespace
     this.#selected = queue
+    this.#isOpening = queue !== ''
     this.#all.hidden = namespace === ''
     this.#wholeLabel.hidden = queue === ''
     if (queue === '') this.#search = null
@@ -221,19 +229,33 @@ class JobsScreen implements Screen {
     this.#jobPager.show(jobs.next)
     const about = jobs.jobs.length === 0 ? 'No jobs.' : `A page has up to ${PAGE_JOBS} jobs in each state.`
     setText(this.#about, this.#selected === '' ? '' : about + this.#jobPager.text)
+    if (this.#isOpening) this.#reveal()
   }
 
-  #showFailure(error: unknown): void {
+  #reveal(): void {
+    this.#isOpening = false
+    this.#section.scrollIntoView({ block: 'nearest' })
+    this.#title.focus({ preventScroll: true })
+  }
+
+  #clear(): void {
     for (const rows of [this.#queues, this.#schedules, this.#jobs]) rows.show([], null)
     for (const pager of [this.#queuePager, this.#jobPager]) pager.show(null)
     setText(this.#about, '')
+    setText(this.#status, 'Loading …')
+  }
+
+  #showFailure(error: unknown): void {
     const attempt = `read the keys below ${this.#namespace}_jobs/`
     setText(this.#status, `The jobs cannot be read. ${this.#context.explain(error, attempt)}`)
   }
 
   #link({ namespace, name }: NamespacedQueue, label: string): HTMLElement {
     const link = h('a', { href: addressOf('jobs', namespace, name) }, label)
-    setAttribute(link, 'aria-current', namespace === this.#namespace && name === this.#selected && 'true')
+    const isSelected = namespace === this.#namespace && name === this.#selected
+    setAttribute(link, 'aria-current', isSelected && 'true')
+    // This link does not change the URL.
+    if (isSelected) link.addEventListener('click', () => this.#reveal())
     return namespace === '' ? link : h('div', {}, link, h('div', { class: 'positions' }, `in ${namespace}`))
   }
 
@@ -250,7 +272,7 @@ class JobsScreen implements Screen {
       folded('Payload', () => JSON.stringify(data ?? null)),
     ]
     const actions = [
-      ...(state === 'dead' ? [button('Retry', () => this.#act('retry', this.#manager(), id))] : []),
+      ...(state === 'dead' ? [button('Retry', () => this.#act(id, () => this.#manager().retry(id)))] : []),
       button('Cancel …', () => this.#cancel(id, state)),
     ]
     return [
@@ -275,19 +297,21 @@ class JobsScreen implements Screen {
   async #cancel(id: string, state: JobInfo<unknown>['state']): Promise<void> {
     // Capture the queue, because Back can change it while the dialog is open.
     const manager = this.#manager()
-    const agreed = await confirm({
-      title: `Cancel ${id}?`,
-      text: `The job and its payload are deleted.${state === 'running' ? ' Its handler is aborted, and cannot commit.' : ''}`,
-      act: 'Delete the job',
-      more: commandLine(this.#context.commands.jobs('cancel', this.#namespace, [this.#selected, id])),
+    const command = this.#context.commands.jobs('cancel', this.#namespace, [this.#selected, id])
+    const ask = (text: string): Promise<boolean> =>
+      confirm({ title: `Cancel ${id}?`, text, act: 'Delete the job', more: commandLine(command) })
+    if (!(await ask(state === 'running' ? `${DELETED} ${ABORTED}` : DELETED))) return
+    await this.#act(id, async () => {
+      const hasStarted = state !== 'running' && (await manager.get(id))?.state === 'running'
+      return (hasStarted && !(await ask(`The job has started meanwhile. ${DELETED} ${ABORTED}`))) || manager.cancel(id)
     })
-    if (agreed) await this.#act('cancel', manager, id)
   }
 
-  async #act(action: 'retry' | 'cancel', manager: QueueManager, id: string): Promise<void> {
+  /** `action` resolves to false if the job was no longer there to act on. */
+  async #act(id: string, action: () => Promise<boolean>): Promise<void> {
     const explain = (error: unknown): string => `Job ${id}: ${this.#context.explain(error, 'write the keys of its queue')}`
     setText(this.#trouble, '')
-    setText(this.#trouble, await manager[action](id).then((done) => (done ? '' : `Job ${id} has changed meanwhile.`), explain))
+    setText(this.#trouble, await action().then((done) => (done ? '' : `Job ${id} has changed meanwhile.`), explain))
     await this.#loader.load()
   }
 }

@@ -11,6 +11,7 @@ import type { Context, Screen } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, h, setAttribute, setText } from './dom.js'
 import { EntryPanel, NO_SELECTION, type Selection } from './entry-panel.js'
+import { KeyField } from './key-field.js'
 import { KeyPreview } from './key-preview.js'
 import { Loader } from './loader.js'
 import { goTo, replaceWith } from './navigation.js'
@@ -23,13 +24,7 @@ const addressFor = (prefix: Uint8Array, { key, isNew }: Selection): string =>
 class KeysScreen {
   readonly element: HTMLElement
   readonly #context: Context
-  readonly #prefixField = h('input', {
-    name: 'prefix',
-    autocomplete: 'off',
-    autocapitalize: 'none',
-    spellcheck: 'false',
-    placeholder: 'every key',
-  })
+  readonly #prefixField = new KeyField('every key')
   readonly #folders = h('input', { type: 'checkbox', checked: true, onchange: () => this.#openTyped() })
   readonly #summary = h('p', { class: 'note', role: 'status' })
   readonly #list = h('ul', { class: 'keys', 'aria-label': 'Keys' })
@@ -44,6 +39,7 @@ class KeysScreen {
   readonly #up = button('Up', () => this.#open(parentOf(this.#prefix)), { title: 'One folder up' })
   readonly #columns: HTMLElement
   #prefix: Uint8Array = new Uint8Array(0)
+  #rows: readonly Row[] = []
   /** The previews of the rows that are keys, in order. */
   #previews: KeyPreview[] = []
   /** The buttons of the rows that are keys, by the key as the URL has it. */
@@ -56,13 +52,14 @@ class KeysScreen {
     this.#context = context
     this.#panel = new EntryPanel(context, {
       onChanged: () => void this.#load(),
+      onRead: (key, modRevision) => this.#checkRow(key, modRevision),
       onNamed: () => this.#correctAddress(),
       onBack: () => goTo(addressFor(this.#prefix, NO_SELECTION)),
     })
     const form = h(
       'form',
       { class: 'row' },
-      h('label', { class: 'wide' }, 'Prefix', this.#prefixField),
+      h('label', { class: 'wide' }, 'Prefix', this.#prefixField.input),
       this.#up,
       h('button', { type: 'submit' }, 'Show'),
     )
@@ -79,7 +76,17 @@ class KeysScreen {
       create,
       this.#deleteAll,
     )
-    const left = h('div', { class: 'left' }, form, options, this.#summary, this.#list, this.#pager.element, this.#same)
+    const left = h(
+      'div',
+      { class: 'left' },
+      form,
+      this.#prefixField.escapes,
+      options,
+      this.#summary,
+      this.#list,
+      this.#pager.element,
+      this.#same,
+    )
     this.#columns = h('div', { class: 'columns' }, left, this.#panel.element)
     this.element = h('div', {}, h('h1', {}, 'Keys'), this.#panel.lateFailures, this.#columns)
     // Listing and counting a large folder is costly, so the list is not polled.
@@ -88,7 +95,13 @@ class KeysScreen {
       isPolled: false,
       read: () => listKeys(context.gateway, { prefix: this.#prefix, from: this.#pager.start, folders: this.#folders.checked }),
       show: (listing) => this.#show(listing),
+      clear: () => this.#clear(),
       fail: (error) => this.#showFailure(error),
+    })
+    context.userChanges.onChange(() => {
+      this.#pager.reset()
+      this.#panel.lateFailures.replaceChildren()
+      this.#panel.open(this.#panel.selection, this.#prefix)
     })
     context.mayChange.watch((may) => {
       create.hidden = !may
@@ -110,7 +123,7 @@ class KeysScreen {
   }
 
   #openTyped(): void {
-    this.#open(parseKey(this.#prefixField.value))
+    this.#open(this.#prefixField.key)
   }
 
   /** Opens a folder. The selected key stays open, with its unsaved changes. */
@@ -123,7 +136,7 @@ class KeysScreen {
 
   #enter(prefix: Uint8Array): void {
     this.#prefix = prefix
-    this.#prefixField.value = showKey(prefix)
+    this.#prefixField.key = prefix
     this.#up.disabled = prefix.length === 0
     this.#pager.reset()
     this.#showRows([])
@@ -179,10 +192,19 @@ class KeysScreen {
     void this.#showPreviews(rows)
   }
 
-  #showFailure(error: unknown): void {
+  /** Reads the list again if the panel has found its key changed or deleted. */
+  #checkRow(key: Uint8Array, modRevision: number): void {
+    if (this.#rows.some((row) => row.type === 'key' && bytesEqual(row.key, key) && row.modRevision !== modRevision)) void this.#load()
+  }
+
+  #clear(): void {
     this.#showRows([])
     this.#pager.show(null)
     this.#deleteAll.disabled = true
+    setText(this.#summary, '')
+  }
+
+  #showFailure(error: unknown): void {
     const attempt = this.#prefix.length === 0 ? 'read any key' : `read ${keysBelow(this.#prefix)}`
     setText(this.#summary, `The keys cannot be read. ${this.#context.explain(error, attempt)}`)
     setAttribute(this.#summary, 'data-level', 'bad')
@@ -190,6 +212,7 @@ class KeysScreen {
 
   #showRows(rows: readonly Row[]): void {
     this.#hadFocus ||= this.#list.contains(document.activeElement)
+    this.#rows = rows
     this.#previews = []
     this.#buttons.clear()
     this.#list.replaceChildren(...rows.map((row) => this.#item(row)))
@@ -262,6 +285,8 @@ class KeysScreen {
       // A failed request may still have deleted the keys, so reload the list either way.
       const change = await deletePrefix(gateway, prefix, counted).catch((error: unknown) => explain(error, `delete ${keysBelow(prefix)}`))
       this.#pager.reset()
+      // With the old rows, the panel's read would load the list once more, and replace the outcome.
+      this.#showRows([])
       this.#panel.refresh()
       await this.#load()
       setText(this.#summary, `${typeof change === 'string' ? change : outcomeOf(change)} ${this.#summary.textContent}`)

@@ -1,7 +1,7 @@
 /** The leases screen: each lease with its remaining time and keys. */
 import { showKey } from '../bytes.js'
 import { formatDuration, plural } from '../format.js'
-import { type Lease, type LeasePage, readLeases, revokeLease } from '../leases.js'
+import { type Lease, type LeasePage, readLease, readLeases, revokeLease } from '../leases.js'
 import type { Context, Screen } from './context.js'
 import { confirm } from './dialogs.js'
 import { button, commandLine, h, setChildren, setText, table, tableRow } from './dom.js'
@@ -49,8 +49,11 @@ export function leasesScreen(context: Context): Screen {
       showRows(leases, next)
       setText(status, `${total === 0 ? 'No leases' : plural(total, 'lease')}.${pager.text}`)
     },
-    fail(error) {
+    clear() {
       showRows([], null)
+      setText(status, 'Loading …')
+    },
+    fail(error) {
       setText(status, `The leases cannot be listed. ${explain(error, 'read the keys of every lease')}`)
     },
   })
@@ -59,6 +62,26 @@ export function leasesScreen(context: Context): Screen {
     for (const row of rows.values()) row.allow(may)
   })
   return { element, show: () => void load() }
+}
+
+const namesOf = ({ keys }: Lease): string | undefined => keys?.map(showKey).sort().join('\n')
+
+/** Asks again if the lease's keys have changed while the dialog was open. */
+async function confirmAndRevoke(context: Context, lease: Lease | null, remark = ''): Promise<void> {
+  if (lease === null) return
+  const { gateway, commands } = context
+  const count = lease.keys?.length ?? null
+  const ending = count === null ? 'Its keys are' : `Its ${plural(count, 'key')} ${count === 1 ? 'is' : 'are'}`
+  const agreed = await confirm({
+    title: `Revoke ${lease.id}?`,
+    text: `${remark}${ending} deleted at once. A client that holds a lock or leadership through it loses that and is notified.`,
+    act: 'Revoke it',
+    more: commandLine(commands.revokeLease(lease.id)),
+  })
+  if (!agreed) return
+  const now = await readLease(gateway, lease.id)
+  if (now !== null && namesOf(now) === namesOf(lease)) await revokeLease(gateway, lease.id)
+  else await confirmAndRevoke(context, now, 'The keys of this lease have changed meanwhile. ')
 }
 
 class LeaseRow {
@@ -73,20 +96,12 @@ class LeaseRow {
   #shownKeys = FIRST_KEYS
   #lease: Lease | null = null
 
-  constructor({ gateway, commands, explain }: Context, id: string, load: () => Promise<void>) {
+  constructor(context: Context, id: string, load: () => Promise<void>) {
     const trouble = h('span', { class: 'trouble', role: 'alert' })
     this.#revoke = button('Revoke …', async () => {
-      const count = this.#lease?.keys?.length ?? null
-      const ending = count === null ? 'Its keys are' : `Its ${plural(count, 'key')} ${count === 1 ? 'is' : 'are'}`
-      const agreed = await confirm({
-        title: `Revoke ${id}?`,
-        text: `${ending} deleted at once. A client that holds a lock or leadership through it loses that and is notified.`,
-        act: 'Revoke it',
-        more: commandLine(commands.revokeLease(id)),
-      })
-      if (!agreed) return
       setText(trouble, '')
-      await revokeLease(gateway, id).catch((error: unknown) => setText(trouble, explain(error, 'delete all keys of this lease')))
+      const fail = (error: unknown): void => setText(trouble, context.explain(error, 'delete all keys of this lease'))
+      await confirmAndRevoke(context, this.#lease).catch(fail)
       await load()
     })
     const cells = [h('code', {}, id), this.#left, h('div', {}, this.#keys, this.#more), h('span', {}, this.#revoke, trouble)]

@@ -9,7 +9,8 @@ export interface LoaderOptions<Data> {
   readonly isPolled: boolean
   read(): Promise<Data>
   show(data: Data): void
-  /** Must remove the data of earlier loads, which may no longer be true. */
+  /** Removes the data of earlier loads, after a failure or a change of user. */
+  clear(): void
   fail(error: unknown): void
 }
 
@@ -19,11 +20,16 @@ export class Loader<Data> {
   /** Polls skip a load that is in flight, and one that needs a login, which would keep reopening the dialog. */
   #mayPoll = true
 
-  constructor({ login, sampledAtMs }: Context, options: LoaderOptions<Data>) {
+  constructor({ login, userChanges, sampledAtMs }: Context, options: LoaderOptions<Data>) {
     this.#options = options
     const refresh = (): void => {
       if (options.screen.isConnected && !options.screen.hidden && !document.hidden) void this.load()
     }
+    userChanges.onChange(() => {
+      // A load in flight has the former user's rights.
+      this.#loads++
+      options.clear()
+    })
     login.watch(refresh)
     document.addEventListener('visibilitychange', () => this.#mayPoll && refresh())
     if (options.isPolled) sampledAtMs.watch(() => this.#mayPoll && refresh())
@@ -41,6 +47,7 @@ export class Loader<Data> {
     } catch (error) {
       if (load !== this.#loads) return
       this.#mayPoll = !needsLogin(error)
+      this.#options.clear()
       this.#options.fail(error)
     }
   }

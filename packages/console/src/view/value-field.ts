@@ -1,5 +1,6 @@
 /** The text field for a value, with the choice of its format. */
-import { bestFormat, type Format, FORMATS, headOf, isCrlfText, read, write } from '../content.js'
+import { bytesEqual } from '@balsa/machine/internal'
+import { bestFormat, type Format, FORMATS, headOf, read, write } from '../content.js'
 import { formatBytes } from '../format.js'
 import { h, setText } from './dom.js'
 import { MAX_SHOWN_BYTES } from './stored-value.js'
@@ -22,9 +23,8 @@ export class ValueField {
   /** The value in the store, or null if there is none. */
   #stored: Uint8Array | null = null
   #format: Format = 'text'
-  #isCrlf = false
-  /** The text before the user typed. */
-  #untouched = ''
+  /** The value with which the field was last filled. Edits keep its line endings and its JSON layout. */
+  #filled: Uint8Array = EMPTY
 
   /** `onChange` is called when the user has changed the text or its format. */
   constructor(onChange: () => void) {
@@ -40,7 +40,8 @@ export class ValueField {
   }
 
   get isTouched(): boolean {
-    return this.#text.value !== this.#untouched
+    const bytes = this.#bytes
+    return typeof bytes === 'string' || !bytesEqual(bytes, this.#head)
   }
 
   /** Whether the field holds only the start of the stored value, and so must never be saved. */
@@ -50,7 +51,7 @@ export class ValueField {
 
   /** The content as bytes, or an error message. */
   get typed(): Uint8Array | string {
-    return read(this.#text.value, this.#format, this.#stored, this.#isCrlf)
+    return read(this.#text.value, this.#format, this.#filled)
   }
 
   allow(isEditable: boolean): void {
@@ -61,13 +62,11 @@ export class ValueField {
   reset(stored: Uint8Array | null): void {
     this.#stored = stored
     this.#fill(this.#head, bestFormat(this.#head))
-    this.#untouched = this.#text.value
   }
 
   /** Records a new stored value, but keeps what the user has typed. */
   keepOver(stored: Uint8Array): void {
     this.#stored = stored
-    this.#untouched = write(stored, this.#format) ?? ''
   }
 
   /** Replaces the text as if the user had typed this value. */
@@ -75,6 +74,11 @@ export class ValueField {
     this.#fill(value, bestFormat(value))
     this.#text.focus()
     this.#onChange()
+  }
+
+  /** Like `typed`, but an empty field is valid in every format. */
+  get #bytes(): Uint8Array | string {
+    return this.#text.value === '' ? EMPTY : this.typed
   }
 
   get #head(): Uint8Array {
@@ -88,7 +92,7 @@ export class ValueField {
 
   #fill(value: Uint8Array, format: Format): void {
     this.#format = format
-    this.#isCrlf = isCrlfText(value)
+    this.#filled = value
     this.#text.value = write(value, format) ?? ''
     this.#showFormat(this.isCut ? TOO_LONG : '')
   }
@@ -100,13 +104,10 @@ export class ValueField {
 
   /** Shows the same bytes in another format. If they cannot be converted, the format stays unchanged. */
   #switch(format: Format): void {
-    const { isTouched } = this
-    // Use the stored bytes if the text is unedited, because JSON is displayed with different whitespace.
-    const bytes = isTouched ? this.typed : this.#head
+    const bytes = this.#bytes
     if (typeof bytes === 'string') return this.#showFormat(bytes)
     if (bytes.length > 0 && write(bytes, format) === null) return this.#showFormat(this.isCut ? TOO_LONG : NO_FORM[format])
     this.#fill(bytes, format)
-    if (!isTouched) this.#untouched = this.#text.value
     this.#onChange()
   }
 }

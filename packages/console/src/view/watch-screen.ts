@@ -1,15 +1,16 @@
 /** The watch screen: the events under a prefix, newest first. */
 import { bytesEqual } from '@balsa/machine/internal'
-import { parseKey, showKey } from '../bytes.js'
+import { showKey } from '../bytes.js'
 import { formatCount, listed, plural } from '../format.js'
 import { isDenied, needsLogin } from '../refusal.js'
 import { boundsOfPrefix, describeRange, keysBelow, readableRanges } from '../rights.js'
-import { follow, gapLine, type Line, lineOf, WatchPosition, Tail } from '../watch.js'
+import { follow, gapLine, type Line, lineOf, stopLine, WatchPosition, Tail } from '../watch.js'
 import { timeOf } from './chart.js'
 import type { Context, Screen } from './context.js'
 import { button, commandLine, h, setText } from './dom.js'
+import { KeyField } from './key-field.js'
 
-const HEADINGS = ['Time', 'Revision', 'Event', 'Key', 'Value']
+const HEADINGS = ['Received', 'Revision', 'Event', 'Key', 'Value']
 const MAX_LINES = 500
 /** The shortest interval between redraws, however many events arrive. */
 const DRAW_MS = 200
@@ -42,7 +43,7 @@ function eventList() {
     tail.clear()
     draw()
   }
-  return { add, clear, buttons: [pause, button('Clear', clear)], elements: [count, table] }
+  return { add, clear, isEmpty: () => tail.total === 0, buttons: [pause, button('Clear', clear)], elements: [count, table] }
 }
 
 class WatchScreen implements Screen {
@@ -61,22 +62,17 @@ class WatchScreen implements Screen {
 
   constructor(context: Context) {
     this.#context = context
-    const field = h('input', { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', placeholder: 'every key' })
+    const field = new KeyField('every key')
     const onsubmit = (event: Event): void => {
       event.preventDefault()
-      this.#begin(parseKey(field.value))
+      this.#begin(field.key)
     }
     const buttons = [h('button', { type: 'submit', class: 'main' }, 'Watch'), this.#stop, ...this.#events.buttons]
-    const form = h('form', { class: 'row', onsubmit }, h('label', { class: 'wide' }, 'Prefix', field), ...buttons)
+    const form = h('form', { class: 'row', onsubmit }, h('label', { class: 'wide' }, 'Prefix', field.input), ...buttons)
     this.#same.append(commandLine(context.commands.watch(new Uint8Array(0))))
-    this.element = h('div', {}, h('h1', {}, 'Watch'), form, this.#same, this.#status, ...this.#events.elements)
-    let { user } = context.gateway
-    context.login.watch(() => {
-      // The events belong to the user who has read them.
-      if (user !== null && user !== context.gateway.user) this.#events.clear()
-      user = context.gateway.user
-      this.#resume()
-    })
+    this.element = h('div', {}, h('h1', {}, 'Watch'), form, field.escapes, this.#same, this.#status, ...this.#events.elements)
+    context.userChanges.onChange(this.#events.clear)
+    context.login.watch(() => this.#resume())
     // Pause the watch in a hidden tab, because a browser allows only six connections per host across all tabs.
     document.addEventListener('visibilitychange', () => (document.hidden ? this.#abort.abort() : this.#resume()))
   }
@@ -84,6 +80,7 @@ class WatchScreen implements Screen {
   #begin(prefix: Uint8Array): void {
     const isSame = this.#place !== null && bytesEqual(prefix, this.#place.prefix)
     if (!isSame) this.#events.clear()
+    if (this.#place !== null && !this.#isOn && !this.#events.isEmpty()) this.#events.add([stopLine(this.#place, Date.now())], 0)
     if (!isSame || !this.#isOn) this.#place = new WatchPosition(prefix)
     this.#isOn = true
     this.#stop.disabled = false
