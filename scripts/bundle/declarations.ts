@@ -9,7 +9,9 @@ export const declarationsOf = (file: string) => file.replace(/\.js$/, '.d.ts')
 /** Lists the modules that a declaration file imports or re-exports. An example in a comment does not count. */
 function specifiersIn(file: string) {
   const specifiers: string[] = []
-  const add = ({ source }: { source: { value: string } | null }) => void (source && specifiers.push(source.value))
+  const add = ({ source }: { source: { value: string } | null }) => {
+    if (source !== null) specifiers.push(source.value)
+  }
   const visitor = new Visitor({ ImportDeclaration: add, ExportNamedDeclaration: add, ExportAllDeclaration: add, TSImportType: add })
   visitor.visit(parseAst(readFileSync(file, 'utf8'), { lang: 'dts' }))
   return specifiers
