@@ -1,9 +1,11 @@
 /** Alternates a user's requests between an instance with the current adapters and one with those of the previous release. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import fastifyRateLimit from '@fastify/rate-limit'
 import { testStore } from 'balsa'
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
+import fastify from 'fastify'
 import { listen, send } from '../compat/redis/generated/http.mjs'
 import { PREVIOUS, releasedBuild } from './released-build.mjs'
 import { adaptersOf, currentAdapters as current, SESSION_APPLICATIONS } from './web-applications.mjs'
@@ -35,6 +37,55 @@ for (const [library, create] of Object.entries(SESSION_APPLICATIONS))
       assert.equal(carts.join(), '1,1,2,2,2,2,0')
     }
   })
+
+for (const [library, create] of Object.entries(SESSION_APPLICATIONS))
+  for (const [name, slow, other] of [
+    ['this build', earlier, current],
+    [PREVIOUS, current, earlier],
+  ])
+    test(`a slow request of ${library} on the other release does not undo a logout on ${name}`, async (t) => {
+      const store = await testStore()
+      const [began, loggedOut] = [Promise.withResolvers(), Promise.withResolvers()]
+      const slowApp = create(slow, store).get('/slow/add', ({ session }, response) => {
+        began.resolve()
+        void loggedOut.promise.then(() => response.send(String((session.cart += 1))))
+      })
+      if (library === 'Express') slowApp.set('env', 'test')
+      const visit = await visitorOf(t, store, [create(other, store), slowApp])
+      await visit('/add')
+      const adding = visit('/slow/add')
+      await began.promise
+      await visit('/destroy')
+      loggedOut.resolve()
+      await adding
+      assert.equal((await store.range({ prefix: 'sessions/' })).count, 0)
+    })
+
+test(`${PREVIOUS} does not take a tombstone for a session`, async (t) => {
+  const store = await testStore()
+  t.after(() => store.close())
+  const [ours, theirs] = [current, earlier].map((load) => new (load('express-session').ExpressSessionStore)(store))
+  for (const id of ['ann', 'bob']) await ours.set(id, { cookie: {} })
+  await ours.destroy('bob')
+  const found = { bob: await theirs.get('bob'), all: await theirs.all(), length: await theirs.length() }
+  assert.deepEqual(found, { bob: null, all: [{ cookie: {}, id: 'ann' }], length: 1 })
+})
+
+test(`the first of Fastify's limits without a route shares its counter with ${PREVIOUS}`, async (t) => {
+  const store = await testStore()
+  const limited = async (load) => {
+    const app = fastify()
+    await app.register(fastifyRateLimit, {
+      global: false,
+      store: load('fastify-rate-limit').fastifyRateLimitStore(store, { prefix: 'a/' }),
+    })
+    return app.get('/', { preHandler: app.rateLimit({ max: 3 }) }, () => '')
+  }
+  const visit = await visitorOf(t, store, [await limited(earlier), await limited(current)])
+  const statuses = []
+  for (let sent = 0; sent < 5; sent++) statuses.push((await visit('/')).status)
+  assert.deepEqual(statuses, [200, 200, 200, 429, 429])
+})
 
 test(`a limit with blocks and refunds shares its counter with ${PREVIOUS}`, async (t) => {
   const store = await testStore()

@@ -27,6 +27,7 @@ export class AdapterCalls {
   readonly #accepted = new Set<Promise<unknown>>()
   readonly #waiting = new WaitingCalls<(options: CallOptions) => Promise<unknown>, unknown>()
   readonly #prepared = new Map<string, Prepared<unknown>>()
+  readonly #delayed = new Set<() => void>()
   #beforeClose: BeforeClose | undefined
   #isHeld = false
 
@@ -91,6 +92,20 @@ export class AdapterCalls {
     return prepared
   }
 
+  /** Runs `work` after `delayMs`, or as soon as the store begins to close. It has no order among the other calls. */
+  later(keys: Namespace, delayMs: number, work: () => Promise<void>): Promise<void> {
+    const { promise: due, resolve: start } = Promise.withResolvers<void>()
+    const timer = setTimeout(start, delayMs)
+    this.#delayed.add(start)
+    const call = due.then(() => {
+      clearTimeout(timer)
+      this.#delayed.delete(start)
+      return work()
+    })
+    this.finishBeforeClose(keys, call)
+    return call
+  }
+
   #inOrder<Result>(work: Work<Result>): Promise<Result> {
     return this.#whenOpen((keys) => this.#accept(keys, work))
   }
@@ -100,7 +115,7 @@ export class AdapterCalls {
     const call = this.#isHeld
       ? (this.#waiting.add(start, deadline ?? new Deadline(timingOf(keys).deadlineMs)) as Promise<Result>)
       : start(deadline?.options ?? {})
-    this.#finishBeforeClose(keys, call)
+    this.finishBeforeClose(keys, call)
     return call
   }
 
@@ -113,7 +128,7 @@ export class AdapterCalls {
   }
 
   /** The store refers to an adapter only while that has work, so an application may create adapters and drop them. */
-  #finishBeforeClose(keys: Namespace, call: Promise<unknown>): void {
+  finishBeforeClose(keys: Namespace, call: Promise<unknown>): void {
     const beforeClose = (this.#beforeClose ??= beforeCloseOf(keys))
     const end = (): void => {
       this.#accepted.delete(call)
@@ -124,12 +139,14 @@ export class AdapterCalls {
     call.then(end, end)
   }
 
-  readonly #drain = (): Promise<void> =>
-    new Promise((resolve) => {
-      const timer = setTimeout(resolve, CLOSING_MS)
-      void Promise.allSettled(this.#accepted).then(() => {
-        clearTimeout(timer)
-        resolve()
-      })
-    })
+  /** Also waits for the work that the accepted calls go on to start. */
+  readonly #drain = async (): Promise<void> => {
+    const { promise: timedOut, resolve: timeOut } = Promise.withResolvers<'late'>()
+    const timer = setTimeout(() => timeOut('late'), CLOSING_MS)
+    while (this.#accepted.size > 0) {
+      for (const start of this.#delayed) start()
+      if ((await Promise.race([Promise.allSettled(this.#accepted), timedOut])) === 'late') break
+    }
+    clearTimeout(timer)
+  }
 }

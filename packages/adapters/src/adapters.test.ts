@@ -62,7 +62,15 @@ it('express-session keeps a session until its cookie expires', async () => {
   const url = await listen(createServer(express().use(sessions, (request, response) => void response.end(request.sessionID))))
   const first = await fetch(url)
   const [id, headers] = [await first.text(), { cookie: first.headers.get('set-cookie')?.split(';')[0] ?? '' }]
-  const isKeptAfter = (ms: number) => store.advance(ms).then(async () => (await (await fetch(url, { headers })).text()) === id)
+  const isKeptAfter = async (ms: number): Promise<boolean> => {
+    await store.advance(ms)
+    const isKept = (await (await fetch(url, { headers })).text()) === id
+    if (isKept)
+      await expect
+        .poll(async () => (await store.getWithTtl(`sessions/${id}`))?.remainingMs, { timeout: 20_000 })
+        .toBeGreaterThan(0.9 * HOUR_MS)
+    return isKept
+  }
   expect([await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(0.7 * HOUR_MS), await isKeptAfter(1.01 * HOUR_MS)]).toEqual([
     true,
     true,
@@ -90,7 +98,7 @@ it('saves a session that was kept alive past its stored date, without giving it 
   await sessions.set('id', Object.assign(loaded, { user: 'ann' }))
   expect([await sessions.get('id'), await hoursLeft(store)]).toMatchObject([{ user: 'ann' }, 1])
   await store.advance(HOUR_MS)
-  await sessions.set('id', loaded)
+  await expect(sessions.set('id', loaded)).rejects.toMatchObject({ code: 'KEY_NOT_FOUND' })
   expect(await sessions.get('id')).toBe(null)
 })
 
@@ -123,7 +131,7 @@ it('with disableTouch, renews no session, but ends one whose cookie the applicat
 
 it('lets no save of @fastify/session 10 undo a logout that is pending', async () => {
   const sessions = new FastifySessionStore(await openStore())
-  const data = { cookie: {}, encryptedSessionId: 'signed' }
+  const data = { cookie: {}, encryptedSessionId: 'signed', touch: () => undefined }
   await sessions.set('id', data)
   const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
   await Promise.all([sessions.destroy('id'), sessions.set('id', Object.assign({ user: 'ann' }, data, read))])
@@ -141,7 +149,7 @@ it('lists, counts and clears sessions, and revives none', async () => {
   expect([await sessions.length(), (await sessions.all())?.[0]]).toEqual([1001, { ...data, id: 's0' }])
   expect((await store.getWithTtl('sessions/s0'))?.remainingMs).toBe(5000)
   await sessions.clear()
-  expect((await store.range({ prefix: '' })).count).toBe(1)
+  expect((await store.range({ from: '', to: '~logouts/' })).count).toBe(1)
 })
 
 it.each(['destroy', 'regenerate'] as const)('@fastify/session lets no slow request undo %s', async (ending) => {

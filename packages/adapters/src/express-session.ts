@@ -1,15 +1,14 @@
 // oxlint-disable typescript/no-misused-promises -- express-session passes a callback, and the promise then never rejects.
 import type { IncomingMessage } from 'node:http'
+import { Readable } from 'node:stream'
 import type { KeyValue, Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
-import { type SessionData, Store } from 'express-session'
+import { Cookie, type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'
-import { holdResponse, holdResponses, type IfFailed } from './held-responses.js'
-import { takeEndCall, watchEnd } from './session-caller.js'
+import { holdResponse, holdResponses } from './held-responses.js'
 import { expiryOf } from './session-json.js'
-import { hasSession, requestsWith, SessionReaders, type SessionRequest } from './session-readers.js'
-import { SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
+import { logOut, SESSION_OPTIONS, Sessions, type SessionStoreOptions, TOMBSTONES } from './sessions.js'
 
 export type { SessionStoreOptions } from './sessions.js'
 
@@ -19,16 +18,12 @@ export interface ExpressSessionStoreOptions extends SessionStoreOptions {
   readonly disableTouch?: boolean | undefined
 }
 
-const FORMAT = { adapter: 'ExpressSessionStore', checksStoredExpiry: false, stringify: JSON.stringify }
-const ALL = { prefix: '' }
+type SessionRequest = IncomingMessage & { readonly sessionID?: string; readonly sessionStore?: Store }
 
-const requestOf = (session: SessionData): IncomingMessage | undefined => (session as { req?: IncomingMessage } | undefined)?.req
+const requestOf = (session: SessionData): SessionRequest | undefined => (session as { req?: SessionRequest }).req
 
-/** The requests that may be saving `session`. A wrapper's copy does not name its own. */
-function saversOf(id: string, session: SessionData): SessionRequest[] {
-  const request = requestOf(session)
-  return request === undefined ? requestsWith(id).filter((each) => each.session !== undefined) : [request]
-}
+/** A wrapper's shallow copy has no request, but still has the library's cookie. */
+const isOfRequest = (session: SessionData): boolean => requestOf(session) !== undefined || session.cookie instanceof Cookie
 
 /**
  * A store for express-session. Each method takes a callback, or returns a promise without one. The store stays yours to close.
@@ -37,65 +32,52 @@ function saversOf(id: string, session: SessionData): SessionRequest[] {
 export class ExpressSessionStore extends Store {
   readonly #sessions: Sessions
   readonly #disablesTouch: boolean
-  readonly #readers = new SessionReaders()
+  readonly #allIds: { readonly from: string; readonly to: string | null }
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: ExpressSessionStoreOptions = {}) {
     super()
     checkOptions('ExpressSessionStore', options, { ...SESSION_OPTIONS, disableTouch: 'boolean' })
-    this.#sessions = new Sessions(FORMAT, store, options)
+    this.#sessions = new Sessions('ExpressSessionStore', store, options, false)
     this.#disablesTouch = options.disableTouch ?? false
+    this.#allIds = { from: '', to: options.prefix === '' ? TOMBSTONES : null }
   }
 
   /** Reads a session, or null if it does not exist. */
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null | undefined> {
-    const reading = this.#sessions.get<SessionData>(id)
-    if (callback === undefined)
-      return reading.then((stored) => {
-        if (stored) this.#readers.deliver(id, stored)
-        return stored
-      })
-    return settle(reading, (error, stored) =>
-      stored ? this.#readers.deliver(id, stored, () => callback(null, stored)) : callback(error, stored),
-    )
+    return settle(this.#sessions.get<SessionData>(id), callback)
   }
 
   /** Called by express-session with the result of `get`. */
   override createSession(request: Parameters<Store['createSession']>[0], stored: SessionData): ReturnType<Store['createSession']> {
-    watchEnd(request)
     const session = super.createSession(request, stored)
-    this.#readers.claim(request)
     // oxlint-disable-next-line typescript/no-deprecated -- only setting `expires` is deprecated.
-    this.#sessions.link(session, stored, session.cookie.expires)
+    this.#sessions.setOrigin(session, { ...this.#sessions.originOf(stored), date: session.cookie.expires })
     return session
   }
 
-  /** Stores a session, unless it has ended since it was read. The library's own save of an unchanged session only renews it. */
+  /** Stores a session, or only renews a request's unchanged one. Fails with KEY_NOT_FOUND if it has ended, except in a race with a logout. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    const isKnown = this.#sessions.hasStored(session)
-    const savers = isKnown ? [] : saversOf(id, session)
-    const hasBeenStored = !isKnown && this.#readers.hasBeenStored(id, session, savers)
-    const isOfLibrary = takeEndCall(requestOf(session))
-    let ifFailed: IfFailed = 'send'
-    const onChange = (): void => void (ifFailed = 'replace')
-    const saving = this.#sessions.save(id, session, { isOfLibrary: () => isOfLibrary, onChange, hasBeenStored })
-    const write = saving.then(() => this.#readers.record(id, savers))
-    holdResponse(requestOf(session), write, ifFailed)
+    // The library passes every session that it has not generated through its store's `createSession`.
+    const isNew = requestOf(session)?.sessionStore === this && this.#sessions.originOf(session) === undefined
+    let isChange = false
+    const onChange = (): void => void (isChange = true)
+    const write = this.#sessions.set(id, session, { stringify: JSON.stringify, isOfRequest: isOfRequest(session), isNew, onChange })
+    holdResponse(requestOf(session), write, isChange)
     return this.#sessions.settleWrite(write, callback)
   }
 
   /** Renews a session's expiry, if that is due. It never revives a destroyed session. */
   override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    takeEndCall(requestOf(session))
-    const write = this.#touch(id, session)
+    const isSkipped = this.#disablesTouch && (expiryOf(session) ?? Infinity) > Date.now()
+    const write = isSkipped ? Promise.resolve() : this.#sessions.touch(id, session, isOfRequest(session))
     holdResponse(requestOf(session), write)
     return this.#sessions.settleWrite(write, callback)
   }
 
-  /** Deletes a session. */
+  /** Deletes a session, and records that, so that no save brings it back. */
   destroy(id: string, callback?: Callback): Promise<void> {
-    this.#readers.recordDestroyed(id)
     const write = this.#sessions.destroy(id)
-    holdResponses(hasSession(id), write, 'replace')
+    holdResponses(({ req }) => (req as SessionRequest).sessionID === id, write, true)
     return this.#sessions.settleWrite(write, callback)
   }
 
@@ -108,41 +90,40 @@ export class ExpressSessionStore extends Store {
 
   /** Reads all sessions, each with its `id`. */
   override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[] | undefined> {
-    const listing = this.#list({ keysOnly: false }, (entry) =>
-      Object.assign(this.#sessions.parse<SessionData>(entry), { id: entry.keyText() }),
-    )
-    return settle(listing, callback)
+    const sessionOf = (entry: KeyValue, id: string) => Object.assign(this.#sessions.remember(id, entry.json<SessionData>()), { id })
+    return this.#read((ids) => Array.fromAsync(ids.entries(this.#allIds), (entry) => sessionOf(entry, entry.keyText())), callback)
   }
 
   /** Lists the ids of all sessions. */
   ids(callback?: Callback<string[]>): Promise<string[] | undefined> {
-    const listing = this.#list({ keysOnly: true }, (entry) => entry.keyText())
-    return settle(listing, callback)
+    return this.#read((ids) => Array.fromAsync(ids.entries(this.#allIds, { keysOnly: true }), (entry) => entry.keyText()), callback)
   }
 
   /** Counts the sessions. */
   override length(callback?: Callback<number>): Promise<number | undefined> {
-    const counting = this.#sessions.calls.run(async (keys) => (await keys.range(ALL, { countOnly: true })).count)
-    return settle(counting, callback)
+    return this.#read(async (ids) => (await ids.range(this.#allIds, { countOnly: true })).count, callback)
   }
 
-  /** Deletes all sessions. */
+  /** Destroys all sessions. */
   override clear(callback?: Callback): Promise<void> {
-    const write = this.#sessions.calls.alone((keys) => deleteRange(keys, '', null))
-    holdResponses(({ req }) => (req as { sessionStore?: Store }).sessionStore === this, write)
+    const { calls, prefix, rules } = this.#sessions
+    // Other calls wait only for the deletes. The slower logouts follow, and also delete what a wrapper has saved in between.
+    const deleting = calls.alone(async (keys) => {
+      const ids = keys.namespace(prefix)
+      const { revision } = await ids.range(this.#allIds, { countOnly: true })
+      await deleteRange(ids, '', this.#allIds.to)
+      const record = (entry: KeyValue): Promise<void> => logOut(keys, prefix + entry.keyText(), rules.ttlMs, entry)
+      const recording = Readable.from(ids.entries(this.#allIds, { revision })).forEach(record, { concurrency: 64 })
+      calls.finishBeforeClose(keys, recording)
+      return { recording }
+    })
+    const write = deleting.then(({ recording }) => recording)
+    holdResponses(({ req }) => (req as SessionRequest).sessionStore === this, write)
     return this.#sessions.settleWrite(write, callback)
   }
 
-  async #touch(id: string, session: SessionData): Promise<void> {
-    const hasExpired = (expiryOf(session) ?? Infinity) <= Date.now()
-    if (hasExpired || !this.#disablesTouch) await this.#sessions.touch(id, session)
-  }
-
-  #list<Item>(options: { readonly keysOnly: boolean }, itemOf: (entry: KeyValue) => Item): Promise<Item[]> {
-    return this.#sessions.calls.run(async (keys) => {
-      const items = []
-      for await (const entry of keys.entries(ALL, options)) items.push(itemOf(entry))
-      return items
-    })
+  #read<Result>(work: (ids: Namespace) => Promise<Result>, callback: Callback<Result> | undefined): Promise<Result | undefined> {
+    const reading = this.#sessions.calls.run((keys) => work(keys.namespace(this.#sessions.prefix)))
+    return settle(reading, callback)
   }
 }

@@ -56,11 +56,18 @@ function argumentsOf(limit: Limit, third: number, fourth = -1): { readonly windo
 const extendingOptionOf = (limit: Limit): string | null =>
   (['continueExceeding', 'exponentialBackoff'] as const).find((name) => limit[name]) ?? null
 
+/** What sets a limit from `fastify.rateLimit()` or `createRateLimit()` apart, as it has no route. */
+function variantOf(limit: Limit): string | undefined {
+  if (limit.routeInfo === undefined || limit.routeInfo.url !== undefined) return undefined
+  return ['max', typeof limit.max === 'number' ? limit.max : 'variable', extendingOptionOf(limit)].filter((part) => part !== null).join(' ')
+}
+
 class LimitStore implements FastifyRateLimitStore {
   readonly #counters: HitCounters
   readonly #registration: Registration
   readonly #limit: Limit
   readonly #scope: string
+  readonly #variant: string | undefined
   readonly #blockSize: number
 
   constructor(counters: HitCounters, registration: Registration, limit: Limit, blockSize: unknown) {
@@ -69,6 +76,7 @@ class LimitStore implements FastifyRateLimitStore {
     this.#limit = limit
     const { routeInfo } = limit
     this.#scope = routeInfo === undefined ? 'global ' : `${String(routeInfo.method ?? '*')} ${routeInfo.url ?? '*'} `
+    this.#variant = variantOf(limit)
     this.#blockSize = checkBlockSize('fastifyRateLimitStore', blockSize, extendingOptionOf(limit))
     registration.add(this.#scope, lengthOf(limit), limit)
   }
@@ -76,7 +84,9 @@ class LimitStore implements FastifyRateLimitStore {
   incr(key: string, callback: Callback<RateLimitWindow>, third: number, fourth?: number): void {
     const { windowMs, max } = argumentsOf(this.#limit, third, fourth)
     const extensionMs = (count: number): number | null => this.#extensionMs(windowMs, count - max)
-    void settle(this.#counters.hit(this.#nameOf(key), { windowMs, blockSize: this.#blockSize, extensionMs }).then(windowOf), callback)
+    const { refusal } = this.#registration
+    const hit = { windowMs, blockSize: this.#blockSize, extensionMs }
+    void settle(refusal === null ? this.#counters.hit(this.#nameOf(key), hit).then(windowOf) : Promise.reject(refusal), callback)
   }
 
   read(key: string, callback: Callback<RateLimitWindow>): void {
@@ -93,7 +103,7 @@ class LimitStore implements FastifyRateLimitStore {
   }
 
   #nameOf(client: string): CounterName {
-    return { scope: this.#scope, window: lengthOf(this.#limit), client }
+    return { scope: this.#scope, window: lengthOf(this.#limit), variant: this.#variant, client }
   }
 
   #extensionMs(windowMs: number, excess: number): number | null {

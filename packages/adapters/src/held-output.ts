@@ -18,10 +18,9 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 const MIN_LINGER_MS = 1000
 
 type Method = (...given: unknown[]) => unknown
+type Done = (error?: Error | null) => void
 
 const UNAVAILABLE = 'HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n'
-
-type WriteChunk = (chunk: unknown, encoding: BufferEncoding, done: (error?: Error | null) => void) => void
 
 /** What differs between a connection of HTTP/1 and a stream of HTTP/2. */
 interface Transport {
@@ -56,13 +55,10 @@ export class HeldOutput {
     this.#output = output
     this.#transport = transport
     const [write, writev] = [output._write.bind(output), output._writev?.bind(output)]
-    output._write = this.delayed((chunk: unknown, encoding, done) =>
-      this.#replacement === null ? write(chunk, encoding, done) : this.#sendReplacement(write, done),
-    )
-    if (writev === undefined) return
-    output._writev = this.delayed((chunks, done) =>
-      this.#replacement === null ? writev(chunks, done) : this.#sendReplacement(write, done),
-    )
+    const held = <Given extends unknown[]>(send: (...given: Given) => void) =>
+      this.delayed((...given: Given) => (this.#replacement === null ? send(...given) : this.#sendReplacement(write, given.at(-1) as Done)))
+    output._write = held(write)
+    if (writev !== undefined) output._writev = held(writev)
   }
 
   get isHolding(): boolean {
@@ -95,7 +91,7 @@ export class HeldOutput {
     })
   }
 
-  #sendReplacement(write: WriteChunk, done: Parameters<WriteChunk>[2]): void {
+  #sendReplacement(write: Duplex['_write'], done: Done): void {
     if (this.#replacement === 'sent') return done()
     this.#replacement = 'sent'
     write(UNAVAILABLE, 'latin1', done)
@@ -150,12 +146,11 @@ export class HeldOutput {
     const output = this.#output
     const { sentEvent } = this.#transport
     if (!this.#transport.isOpen() || output.errored || (sentEvent === 'finish' && output.writableLength === 0)) return
-    let timer: NodeJS.Timeout | undefined
-    await new Promise((resolve) => {
-      timer = setTimeout(resolve, Math.max(1, this.#lingersUntilMs - performance.now()))
-      if (output.writableEnded) output.once(sentEvent, resolve)
-      else write('', resolve)
-    })
+    const { promise: flushed, resolve } = Promise.withResolvers()
+    const timer = setTimeout(resolve, Math.max(1, this.#lingersUntilMs - performance.now()))
+    if (output.writableEnded) output.once(sentEvent, resolve)
+    else write('', resolve)
+    await flushed
     clearTimeout(timer)
   }
 }
@@ -234,9 +229,8 @@ export function heldStream(stream: ServerHttp2Stream): HeldOutput {
   }
   for (const name of ['destroy', 'close'] as const) delayEnding(stream, name, [held])
   if (connection === undefined) return held
-  const streams = streamsOfConnections.get(connection) ?? new Set()
-  if (!streamsOfConnections.has(connection)) delayEnding(connection, 'destroy', streams)
-  streamsOfConnections.set(connection, streams.add(held))
-  stream.once('close', () => streams.delete(held))
+  if (!streamsOfConnections.has(connection)) delayEnding(connection, 'destroy', streamsOfConnections.getOrInsert(connection, new Set()))
+  const streams = streamsOfConnections.get(connection)?.add(held)
+  stream.once('close', () => streams?.delete(held))
   return held
 }

@@ -286,6 +286,33 @@ describe.each([
   })
 })
 
+it.each([false, true])("a Fastify logout holds no other user's response, with http2: %s", async (http2) => {
+  const store = await openStore()
+  const [began, loggingOut] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const bystander = await listen(
+    createServer((_, response) => {
+      began.resolve()
+      void loggingOut.promise.then(() => response.end('page'))
+    }),
+  )
+  const { url, send } = await fastifySite(store, false, http2, (request) => {
+    void request.session.destroy()
+    loggingOut.resolve()
+    return 'bye'
+  })
+  const first = cookieOf(await send(`${url}/login`)) ?? ''
+  const { release } = delayWrites(store)
+  onTestFinished(release)
+  const page = fetch(bystander, { headers: { cookie: 'theme=dark' } })
+  await began.promise
+  const received = vi.fn()
+  const logout = send(`${url}/act`, { headers: { cookie: first } }).then(received)
+  expect(await (await page).text()).toBe('page')
+  expect(received).not.toHaveBeenCalled()
+  release()
+  await logout
+})
+
 it.each<[string, (reply: FastifyReply) => unknown, string]>([
   ['no body', (reply) => reply.code(204).send(), ''],
   ['a text', (reply) => reply.send('bye'), 'bye'],

@@ -1,4 +1,5 @@
 import { createServer } from 'node:http'
+import type { Namespace } from '@balsa/kv'
 import fastifyRateLimit from '@fastify/rate-limit'
 import express, { type Request, type Response } from 'express'
 import { rateLimit } from 'express-rate-limit'
@@ -43,6 +44,23 @@ it.each(['registrations', 'handlers'])("keeps Fastify's %s with different window
   expect(warnings).toEqual([])
 })
 
+it.each(['search', 'login'])('gives Fastify limits that differ only in max their own counts, if /%s comes first', async (first) => {
+  const store = await openStore()
+  const instance = async () => {
+    const app = fastify()
+    await app.register(fastifyRateLimit, { global: false, store: fastifyRateLimitStore(store, { prefix: 'rate-limit/' }) })
+    for (const [name, max] of Object.entries({ search: 100, login: 3 }))
+      app.get(`/${name}`, { preHandler: app.rateLimit({ max }) }, () => '')
+    return async (name: string) => Number((await app.inject(`/${name}`)).headers['x-ratelimit-remaining'])
+  }
+  const [one, other] = [await instance(), await instance()]
+  await one(first)
+  for (let search = 0; search < 5; search++) await other('search')
+  expect({ login: await other('login'), search: await one('search') }).toEqual(
+    first === 'login' ? { login: 1, search: 94 } : { login: 2, search: 93 },
+  )
+})
+
 const NEEDS_PREFIX = { code: 'INVALID', message: expect.stringContaining('prefix') }
 
 it('refuses a registration that nameSpace would not separate, unless it has a prefix', async () => {
@@ -81,6 +99,36 @@ it('fails the second Express limiter with one window and no prefix, and leaves t
   expect(logger.error.mock.calls[0]?.[0]).toMatchObject(NEEDS_PREFIX)
   expect((await fetch(`${url}/own`)).status).toBe(200)
   expect((await fetch(`${url}/shared`)).status).toBe(429)
+})
+
+it('compares the stores and key prefixes of limiters, not their objects', async () => {
+  const [store, other] = [await openStore(), await openStore()]
+  const start = (keys: Namespace) => () => new ExpressRateLimitStore(keys).init({ windowMs: 1000 })
+  for (const keys of [store, store.namespace('web/'), store.namespace('api/'), other.namespace('web/')]) start(keys)()
+  for (const keys of [store.namespace('web/'), store.namespace('we').namespace('b/'), store.namespace('')])
+    expect(start(keys)).toThrow('would share their counts')
+})
+
+it('fails the second of two limiters whose promises turn out to give the same keys', async () => {
+  const store = await openStore()
+  const promised = async () => store.namespace('web/')
+  const [first, second] = [new ExpressRateLimitStore(promised()), new ExpressRateLimitStore(promised())]
+  for (const limits of [first, second]) limits.init({ windowMs: 1000 })
+  expect(await hit(first)).toBe(1)
+  await expect(hit(second)).rejects.toMatchObject(NEEDS_PREFIX)
+  const statusOfApplication = async () => {
+    const app = await fastify().register(fastifyRateLimit, { store: fastifyRateLimitStore(promised()) })
+    return (await app.get('/', () => '').inject('/')).statusCode
+  }
+  expect({ first: await statusOfApplication(), second: await statusOfApplication() }).toEqual({ first: 200, second: 500 })
+})
+
+it('warns if two functions compute the max of one counter', async () => {
+  const [app, warnings] = [fastify(), recordWarnings()]
+  await app.register(fastifyRateLimit, { store: fastifyRateLimitStore(await openStore()) })
+  app.rateLimit({ max: () => 100 })
+  app.rateLimit({ max: () => 3 })
+  expect(warnings).toEqual([expect.stringContaining('max is a function')])
 })
 
 it('refuses one Express store for limiters with different windows', async () => {

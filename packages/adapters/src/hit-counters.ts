@@ -5,6 +5,9 @@
  *     SCOPE CLIENT #WINDOW  a counter of another window
  *     #window SCOPE         that first window, so that all instances agree on it
  *
+ * Limits that have no scope of their own are told apart in the same way. `#window SCOPE #WINDOW` records the first variant that was used
+ * with a window, and the counters of any other end in ` #VARIANT`.
+ *
  * Two limiters share the prefix `rate-limit/`. The one with a window of a minute counts first, so `#window ` records 60000, and its counter
  * for Ann is `ann`. The one with a window of an hour counts her hits in `ann #3600000`.
  */
@@ -45,6 +48,7 @@ export interface CounterName {
   readonly scope: string
   /** The length in ms, `variable` if a function computes it, or null if no limiter has named it. */
   readonly window: number | 'variable' | null
+  readonly variant?: string | undefined
   readonly client: string
 }
 
@@ -134,11 +138,14 @@ export class HitCounters {
   }
 
   #run<Result>(name: CounterName, work: (keys: Namespace, key: string, options: CallOptions) => Promise<Result>): Promise<Result> {
-    const { scope, window, client } = name
+    const { scope, window, variant, client } = name
     const text = scope + client
     const key = `${text} `.startsWith(FIRST_WINDOWS) ? `#${digestOf(text)}` : keyOf(text)
     if (window === null) return this.#calls.run((keys, options) => work(keys, key, options))
     const isFirst = this.#calls.prepare(`${window} ${scope}`, (keys) => claimScope(keys, scope, String(window)))
-    return this.#calls.run((keys, options) => work(keys, isFirst() ? key : `${key} #${window}`, options))
+    const shared = `${scope}#${window}`
+    const isFirstVariant = variant === undefined || this.#calls.prepare(`${variant} ${shared}`, (keys) => claimScope(keys, shared, variant))
+    const suffix = (): string => (isFirst() ? '' : ` #${window}`) + (isFirstVariant === true || isFirstVariant() ? '' : ` #${variant}`)
+    return this.#calls.run((keys, options) => work(keys, key + suffix(), options))
   }
 }

@@ -24,6 +24,7 @@ const TTL_MS = 30_000
 const CLOCK_TTL_MS = 86_400_000
 /** The applications' wall clocks differ by several times the slack. */
 const SKEWS_MS = [0, 2000, -2000]
+const MAX_SKEW_MS = 4000
 const secret = 's'.repeat(32)
 
 interface Session {
@@ -127,6 +128,7 @@ class SessionRun {
   readonly #isFastify: boolean
   readonly #instances: Instance[] = []
   readonly #users: User[] = []
+  readonly #releasedWrites = new Set<number | undefined>()
   #open: OpenRequest[] = []
   #skewMs = 0
 
@@ -190,7 +192,9 @@ class SessionRun {
   async #begin(user = this.#random.pick(this.#users.slice(-2))): Promise<void> {
     const [instance, startMs] = [this.#enter(), this.#now]
     const session = await this.#cluster.run(instance.library.load(user.token))
-    if (session === null) {
+    // Fastify ends a session by its stored date, so an instance whose clock is behind accepts it for that much longer.
+    const isLateBySkew = this.#isFastify && startMs > user.latestMs && startMs <= user.latestMs + MAX_SKEW_MS && user.latestMs > 0
+    if (session === null || isLateBySkew) {
       expect(this.#now >= user.earliestMs || (this.#isFastify && this.wallMs >= user.date), 'the session ended early').toBe(true)
       if (user.latestMs > 0) this.counts.expired += 1
       this.#users.splice(this.#users.indexOf(user), 1)
@@ -203,6 +207,8 @@ class SessionRun {
     if (this.#random.int(10) > 0) return void this.#open.push(request)
     const bounds = this.#boundsOf(request)
     await this.#cluster.run(instance.library.endAsReleased(user.id, session, Math.ceil(bounds.earliestMs - this.#now)))
+    await this.#cluster.clock.advanceAsync(10)
+    this.#releasedWrites.add(this.#key(`sessions/${user.id}`)?.modRevision)
     Object.assign(user, bounds)
   }
 
@@ -241,9 +247,15 @@ class SessionRun {
     const { instance, user, session, read } = request
     const [bounds, before] = [this.#boundsOf(request), this.#stored(user)]
     await this.#cluster.run(instance.library.end(session))
-    await this.#cluster.clock.advanceAsync(10)
+    vi.runOnlyPendingTimers()
+    await this.#cluster.clock.advanceAsync(30)
     const after = this.#stored(user)
+    // Fastify keeps a session through a request that has begun in time.
+    if (this.#isFastify && before === null && after !== null && user.latestMs > 0) Object.assign(user, bounds)
     if (before === null || (after === null && this.#now >= user.earliestMs)) return
+    // A key of 0.6.0 gets its grace period from this request's time. The later date in its JSON stays, as sessions.slow.test.ts checks.
+    if (this.#isFastify && after !== null && this.#releasedWrites.has(before.modRevision))
+      user.earliestMs = Math.min(user.earliestMs, after.endMs)
     this.counts[after?.modRevision === before.modRevision ? 'skipped' : 'renewed'] += 1
     if (read.saves !== user.saves) this.counts.overlapped += 1
     if (user.lifetimeMs >= read.lifetimeMs) user.latestMs = Math.max(user.latestMs, bounds.latestMs)
@@ -259,6 +271,8 @@ class SessionRun {
     if (request) {
       request.user.latestMs &&= Math.max(request.user.latestMs, this.#boundsOf(request).latestMs)
       void instance.library.end(request.session)
+      await cluster.clock.advanceAsync(this.#random.int(6))
+      if (this.#random.int(2) === 0) vi.runOnlyPendingTimers()
       await cluster.clock.advanceAsync(this.#random.int(6))
     }
     const { replica, fileSystem } = instance.member
@@ -285,7 +299,11 @@ class SessionRun {
 
   #stored({ id }: User): { saves: unknown; modRevision: number; endMs: number } | null {
     const key = this.#key(`sessions/${id}`)
-    return key && { saves: (JSON.parse(key.json) as Session).saves, modRevision: key.modRevision, endMs: this.#now + key.remainingMs }
+    if (key === null) return null
+    const { saves, cookie: stored } = JSON.parse(key.json) as { saves?: number; cookie: { originalMaxAge: number | null } }
+    // Fastify's key outlasts its session by a lifetime, unless 0.6.0 has written it.
+    const graceMs = this.#isFastify && !this.#releasedWrites.has(key.modRevision) ? (stored.originalMaxAge ?? 0) : 0
+    return key.remainingMs > graceMs ? { saves, modRevision: key.modRevision, endMs: this.#now + key.remainingMs - graceMs } : null
   }
 
   #check(user: User): void {
@@ -305,7 +323,7 @@ describe.each(['Express', 'Fastify'])('%s', (name) => {
       vi.spyOn(performance, 'now').mockImplementation(() => cluster.clock.now()),
     ]
     onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
-    // The timers for slow requests would fire in real time. sessions.slow.test.ts covers them.
+    // The run sends the postponed renewals, whose timers would fire in real time.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
     onTestFinished(() => void vi.useRealTimers())
     for (const member of cluster.members) await run.start(member)

@@ -1,27 +1,15 @@
 /** What the session stores read and change in a session, as an object of its library or as stored JSON. */
 
-/** express-session computes `originalMaxAge` anew in each request, and loses the time between two readings of the clock. */
-const MAX_DRIFT_MS = 1000
-
 /** The part of a session that the stores read. */
 export interface StoredSession {
   /** The session expires when its cookie does. */
   readonly cookie?: { readonly expires?: Date | string | null | undefined } | undefined
 }
 
-interface CookieJson {
-  expires?: string | null | undefined
-  originalExpires?: string | undefined
-  readonly originalMaxAge?: number | null
-  /** In place of `originalMaxAge`, before @fastify/session 10. */
-  readonly maxAge?: number | null
-}
+/** Before version 10, @fastify/session stores `maxAge` in place of `originalMaxAge`, and a copy of the date as the session's `expires`. */
+type CookieJson = StoredSession['cookie'] & Partial<Record<'originalMaxAge' | 'maxAge', number | null>>
 
-interface SessionJson {
-  readonly cookie?: CookieJson | null
-  /** A copy of the cookie's date, before @fastify/session 10. */
-  expires?: unknown
-}
+export const parseSession = (json: string): StoredSession => (JSON.parse(json) as StoredSession | null) ?? {}
 
 /** Returns the Unix time in ms at which the cookie expires, or null if it has no expiry. */
 export const expiryOf = ({ cookie }: StoredSession): number | null => (cookie?.expires ? new Date(cookie.expires).getTime() : null)
@@ -31,46 +19,33 @@ function cookieOf(session: StoredSession): CookieJson {
   return cookie?.toJSON?.() ?? cookie ?? {}
 }
 
-/** Returns the time that each request gives the cookie, or 0 if it has none, or a date that stays. */
-export function maxAgeOf(session: StoredSession): number {
+/** Returns the time that each request gives the session, or 0 if its date stays. */
+export function lifetimeOf(session: StoredSession, defaultTtlMs: number): number {
   const { originalMaxAge, maxAge } = cookieOf(session)
-  return Math.max(0, Number(originalMaxAge ?? maxAge) || 0)
+  return expiryOf(session) === null ? defaultTtlMs : Math.max(0, Number(originalMaxAge ?? maxAge) || 0)
 }
 
-/**
- * Whether the stored date may have the slack. From version 10, @fastify/session checks it and then gives such a cookie a new one. Earlier
- * versions do not check it, and can send it to the browser.
- */
+/** Such a cookie gets a new date in each request. Early versions of @fastify/session can send the stored one to the browser. */
 export const hasOriginalMaxAge = (session: StoredSession): boolean => Boolean(cookieOf(session).originalMaxAge)
 
-/** Returns the JSON with another expiry of the cookie. */
 export function withExpiry(json: string, expiryMs: number | null): string {
-  const session = JSON.parse(json) as SessionJson | null
-  if (!session?.cookie) return json
-  session.cookie.expires = expiryMs === null ? null : new Date(expiryMs).toJSON()
-  return JSON.stringify(session)
+  const session = parseSession(json)
+  const expires = expiryMs === null ? null : new Date(expiryMs)
+  return session.cookie ? JSON.stringify({ ...session, cookie: { ...session.cookie, expires } }) : json
 }
 
-/** Splits a session's JSON into its cookie's lifetime, and the rest without the dates. */
-function comparable(json: string): { readonly maxAgeMs: number | null; readonly rest: string } {
-  const session = JSON.parse(json) as SessionJson | null
-  if (!session?.cookie) return { maxAgeMs: null, rest: json }
-  if ('maxAge' in session.cookie && 'encryptedSessionId' in session) session.expires = undefined
+function withoutTimes(session: StoredSession): string {
   const cookie = { ...session.cookie, expires: undefined, originalExpires: undefined, originalMaxAge: undefined }
-  return { maxAgeMs: session.cookie.originalMaxAge ?? null, rest: JSON.stringify([cookie, { ...session, cookie: undefined }]) }
+  const hasCopyOfDate = 'maxAge' in cookie && 'encryptedSessionId' in session
+  return JSON.stringify({ ...session, ...(hasCopyOfDate && { expires: undefined }), cookie: undefined }) + JSON.stringify(cookie)
 }
+
+/** express-session computes `originalMaxAge` anew in each request, and loses the time between two readings of the clock. */
+const MAX_DRIFT_MS = 1000
+export const isShorter = (lifetimeMs: number, thanMs: number): boolean => lifetimeMs < 0.99 * thanMs
 
 /** Whether two sessions are equal but for the cookie's dates, which move with every request, and the drift of its lifetime. */
-export function isSameSession(oneJson: string, otherJson: string): boolean {
-  const [one, other] = [comparable(oneJson), comparable(otherJson)]
-  return one.rest === other.rest && isSameLifetime(one.maxAgeMs, other.maxAgeMs)
+export function isSameSession(one: StoredSession, other: StoredSession): boolean {
+  const [oneMs, otherMs] = [cookieOf(one).originalMaxAge ?? 0, cookieOf(other).originalMaxAge ?? 0]
+  return Math.abs(oneMs - otherMs) <= Math.min(MAX_DRIFT_MS, Math.abs(oneMs) / 100) && withoutTimes(one) === withoutTimes(other)
 }
-
-function isSameLifetime(oneMs: number | null, otherMs: number | null): boolean {
-  if (oneMs === otherMs) return true
-  if (oneMs === null || otherMs === null) return false
-  return Math.abs(oneMs - otherMs) <= MAX_DRIFT_MS && !isShorter(oneMs, otherMs) && !isShorter(otherMs, oneMs)
-}
-
-/** Allows for express-session, whose `originalMaxAge` loses a millisecond now and then. */
-export const isShorter = (lifetimeMs: number, thanMs: number): boolean => lifetimeMs < 0.99 * thanMs

@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { createServer, get as httpGet, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setImmediate as nextIteration } from 'node:timers/promises'
-import { runInThisContext } from 'node:vm'
 import cookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
 import express from 'express'
@@ -67,9 +66,9 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
   onTestFinished(() => void vi.useRealTimers())
   const actions: Action[] = []
   const handle = async (given: object): Promise<string> => {
-    const request = given as { session: TestSession }
-    const user = request.session.user ?? 'nobody'
-    await actions.shift()?.(request.session, request)
+    const received = given as { session: TestSession }
+    const user = received.session.user ?? 'nobody'
+    await actions.shift()?.(received.session, received)
     return user
   }
   const common = { secret, rolling, saveUninitialized: false, cookie: { ...settings, secure: false } }
@@ -84,21 +83,38 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
   } else {
     const wrapped = forwards === undefined ? adapter : forwarding(adapter, forwards)
     const sessions = expressSession({ ...common, resave: library !== 'Express', store: wrapped })
-    server = createServer(express().use(sessions, (request, response) => void handle(request).then((user) => response.end(user))))
+    server = createServer(
+      express()
+        .set('env', 'test')
+        .use(sessions, (given, response) => void handle(given).then((user) => response.end(user))),
+    )
   }
   const url = await listen(server)
-  /** Returns the user that the request found. */
-  const visit = async (action: Action = () => undefined): Promise<string> => {
+  const pass = async (ms: number): Promise<void> => {
+    passedMs += ms
+    await store.advance(ms)
+  }
+  /** Sends the postponed renewals, while the clocks stand still. */
+  const sendRenewals = async (): Promise<void> => {
+    vi.runOnlyPendingTimers()
+    for (let round = 0; round < 6; round++) await Promise.all([store.range({ prefix: 'sessions/' }), nextIteration()])
+  }
+  /** Returns the user that the request found, or the status of a failure. */
+  const request = async (action: Action = () => undefined): Promise<string> => {
     actions.push(action)
-    const [response] = (await once(httpGet(url, { headers: { cookie: sentCookie } }), 'response')) as [IncomingMessage]
+    const [response] = (await once(httpGet(url, { agent: false, headers: { cookie: sentCookie } }), 'response')) as [IncomingMessage]
     // A cleared cookie stays, as it would in another tab.
     sentCookie = /^[^=]+=[^;]+/.exec(response.headers['set-cookie']?.[0] ?? '')?.[0] ?? sentCookie
-    return text(response)
+    return response.statusCode === 200 ? text(response) : String(response.resume().statusCode)
   }
+  const visit = (action?: Action): Promise<string> => request(action).finally(sendRenewals)
   const lastIndex = async (): Promise<number> => Number(/^balsa_log_last_index\S* (\d+)/m.exec(await store.metrics())?.[1])
   return {
     store,
+    request,
+    sendRenewals,
     visit,
+    pass,
     /** Makes a request whose response never ends, and whose connection is cut after `work`. Returns the user that it found. */
     async abandon(isStream: boolean, work: () => Promise<unknown>): Promise<string> {
       const sent = httpGet(url, { headers: { cookie: sentCookie } }).on('error', () => undefined)
@@ -112,18 +128,8 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
       return session.user ?? 'nobody'
     },
     logIn: (user = 'ann') => visit((session) => (session.user = user)),
-    async pass(ms: number): Promise<void> {
-      passedMs += ms
-      await store.advance(ms)
-    },
-    /** Like `pass`, and runs the adapter's timers. */
-    async wait(ms: number): Promise<void> {
-      for (let waitedMs = 0; waitedMs < ms; waitedMs += 1000) {
-        vi.advanceTimersByTime(1000)
-        for (let round = 0; round < 3; round++) await Promise.all([store.advance(), nextIteration()])
-        await this.pass(1000)
-      }
-    },
+    /** Like `pass`, and sends the postponed renewals first. */
+    wait: (ms: number): Promise<void> => sendRenewals().then(() => pass(ms)),
     async entriesOf(work: () => Promise<unknown>): Promise<number> {
       // After a pause, the first read of an expiring key may log the time.
       await store.range({ prefix: 'sessions/' })
@@ -131,9 +137,13 @@ async function siteOf({ library, cookie: settings = { maxAge: HOUR_MS }, options
       await work()
       return (await lastIndex()) - before
     },
+    /** The session's time left, without the time for which Fastify's key outlasts it. */
     async leftMs(): Promise<number> {
       const [entry] = (await store.range({ prefix: 'sessions/' })).entries
-      return (entry && (await store.getWithTtl(entry.key))?.remainingMs) ?? 0
+      if (entry === undefined) return 0
+      const { originalMaxAge } = entry.json<{ cookie: { originalMaxAge: number | null } }>().cookie
+      const graceMs = library === 'Fastify' && !options?.fixedLifetime ? Math.min(10 * MINUTE_MS, originalMaxAge ?? 0) : 0
+      return ((await store.getWithTtl(entry.key))?.remainingMs ?? 0) - graceMs
     },
   }
 }
@@ -156,15 +166,15 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     expect(entries).toEqual([0, 0, 0, 0, 1, 0, 0, 0, 0, 1])
   })
 
-  it('reads an unchanged session once, and asks only its own member for the time left', async () => {
+  it('asks only its own member for the time that an unchanged session has left', async () => {
     const site = await siteOf({ library })
-    await site.logIn()
+    await site.request((session) => (session.user = 'ann'))
     const [get, leaseInfo] = [vi.spyOn(site.store, 'get'), vi.spyOn(site.store, 'leaseInfo')]
-    await site.visit()
-    // Fastify's save must also notice a logout since the read.
-    const consistencies = library === 'Fastify' ? [undefined, 'stale'] : [undefined]
+    await site.request()
+    // Fastify's save must also notice a logout since the read. That second read reports the time left.
+    const consistencies = library === 'Fastify' ? [undefined, undefined] : [undefined]
     expect(get.mock.calls.map(([, options]) => options?.consistency)).toEqual(consistencies)
-    expect(leaseInfo.mock.calls.map(([, options]) => options)).toEqual([{ consistency: 'stale' }])
+    expect(leaseInfo.mock.calls.map(([, options]) => options)).toEqual(library === 'Fastify' ? [] : [{ consistency: 'stale' }])
   })
 
   it('keeps a session for its whole lifetime after a request that wrote nothing', async () => {
@@ -186,18 +196,50 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     expect([await site.entriesOf(() => site.visit(takeBack)), await site.visit()]).toEqual([2, 'bob'])
   })
 
-  it('writes each save of the application, also of an object that has outlived its request', async () => {
+  it("only renews the application's save of an unchanged session, and writes a change that comes after the request", async () => {
     const site = await siteOf({ library })
     await site.logIn()
     const kept: TestSession[] = []
-    await site.visit((session) => kept.push(session))
-    for (let round = 0; round < 2; round++) {
-      await site.logIn('bob')
-      for (const session of kept) await call(session, 'save')
-      expect(await site.visit()).toBe('ann')
-    }
-    await site.visit((session) => site.logIn('bob').then(() => call(session, 'save')))
-    expect(await site.visit()).toBe('ann')
+    await site.visit((session) => site.logIn('bob').then(() => call(session, 'save').then(() => kept.push(session))))
+    expect(await site.visit()).toBe('bob')
+    for (const session of kept) await call(Object.assign(session, { user: 'cy' }), 'save')
+    expect(await site.visit()).toBe('cy')
+  })
+
+  it.each([
+    { idleMs: 2000, entries: { awaited: 0, later: 1 } },
+    { idleMs: HOUR_MS - 20_000, entries: { awaited: 0, later: 1 } },
+    { idleMs: HOUR_MS - 10_000, entries: { awaited: 1, later: 0 } },
+  ])('a page waits for its renewal only if the session is about to end: after $idleMs ms', async ({ idleMs, entries }) => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    await site.pass(idleMs)
+    const awaited = await site.entriesOf(() => site.request().then(() => site.request()))
+    expect({ awaited, later: await site.entriesOf(site.sendRenewals) }).toEqual(entries)
+    expect(await site.leftMs()).toBe(HOUR_MS + 900)
+  })
+
+  it('a renewal that leaves late ends the session with the cookie of its request', async () => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    await site.pass(MINUTE_MS)
+    await site.request()
+    await site.pass(500)
+    await site.sendRenewals()
+    expect(await site.leftMs()).toBe(HOUR_MS + 400)
+  })
+
+  it.each<[string, Action, number]>([
+    ['a logout', (session) => call(session, 'destroy'), 0],
+    ['a shorter lifetime', (session) => [(session.user = 'bob'), (session.cookie.maxAge = MINUTE_MS)], MINUTE_MS + 540],
+    ['a longer lifetime', (session) => [(session.user = 'bob'), (session.cookie.maxAge = DAY_MS)], DAY_MS + 900],
+  ])('a postponed renewal does not undo %s', async (_, act, leftMs) => {
+    const site = await siteOf({ library })
+    await site.logIn()
+    await site.pass(MINUTE_MS)
+    await site.request()
+    await site.visit(act)
+    expect(await site.leftMs()).toBe(leftMs)
   })
 
   it.each([20_000, 58_000])('only Fastify keeps an unchanged session that expires in a request that began after %i ms', async (idleMs) => {
@@ -210,12 +252,13 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     expect(await site.visit()).toBe('nobody')
   })
 
-  it('only Fastify keeps a session that such a request changes', async () => {
+  it('stores a change that such a request makes, or fails', async () => {
     const site = await siteOf({ library, cookie: { maxAge: MINUTE_MS } })
     await site.logIn()
     await site.pass(58_000)
-    await site.visit((session) => site.wait(5000).then(() => (session.user = 'bob')))
-    expect(await site.visit()).toBe(library === 'Fastify' ? 'bob' : 'nobody')
+    const response = await site.visit((session) => site.wait(5000).then(() => (session.user = 'bob')))
+    const expected = library === 'Fastify' ? { response: 'ann', next: 'bob' } : { response: '503', next: 'nobody' }
+    expect({ response, next: await site.visit() }).toEqual(expected)
   })
 
   it.each<[string, Action]>([
@@ -309,9 +352,18 @@ describe.each(['Express', 'Express with resave', 'Fastify'] as const)('%s', (lib
     await site.visit((session, request) => call(session, 'regenerate').then(() => (request.session.user = 'cy')))
     expect(await site.leftMs()).toBe(HOUR_MS)
     await site.pass(HOUR_MS - 1000)
-    expect(await site.visit((session) => site.pass(2000).then(() => (session.user = 'dan')))).toBe('cy')
+    expect(await site.visit((session) => site.pass(2000).then(() => (session.user = 'dan')))).toBe(library === 'Fastify' ? 'cy' : '503')
     expect([await site.leftMs(), await site.visit()]).toEqual([0, 'nobody'])
   })
+})
+
+it('a postponed renewal does not undo a maxAge that a later Express request shortens', async () => {
+  const site = await siteOf({ library: 'Express' })
+  await site.logIn()
+  await site.pass(MINUTE_MS)
+  await site.request()
+  await site.visit((session) => (session.cookie.maxAge = MINUTE_MS))
+  expect(await site.leftMs()).toBe(MINUTE_MS + 540)
 })
 
 it('with disableTouch, a change renews the session, as in connect-redis', async () => {
@@ -333,16 +385,6 @@ it('never moves the date of a Fastify cookie that has no maxAge', async () => {
   const [entry] = (await site.store.range({ prefix: 'sessions/' })).entries
   expect(entry?.json()).toMatchObject({ user: 'bob', cookie: { expires: expires.toJSON() } })
   expect([entry?.text().includes('balsa'), await site.leftMs()]).toEqual([false, expires.getTime() - Date.now()])
-})
-
-it('stores nothing that was read before a logout, unless the application has made a copy', async () => {
-  const sessions = new FastifySessionStore(await openStore())
-  await sessions.set('id', { cookie: {} })
-  const read = (await sessions.get('id')) ?? {}
-  await Promise.all([sessions.destroy('id'), sessions.set('id', read)])
-  expect(await sessions.get('id')).toBeNull()
-  await sessions.set('id', { ...read })
-  expect(await sessions.get('id')).toEqual({ cookie: {} })
 })
 
 it.each([false, true])('fails the save of an unchanged Fastify session only if the logout came first: %s', async (isLogoutFirst) => {
@@ -367,8 +409,7 @@ it('does not write an unchanged session in the form of @fastify/session 6', asyn
   }
   await sessions.set('id', dated(null, DAY_MS))
   const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
-  const filename = '/app/node_modules/@fastify/session/lib/fastifySession.js'
-  await runInThisContext('(store, session) => store.set("id", session)', { filename })(sessions, dated(read, DAY_MS + 100))
+  await sessions.set('id', dated(read, DAY_MS + 100))
   expect((await store.get('sessions/id'))?.version).toBe(1)
 })
 
@@ -471,8 +512,21 @@ it("Fastify's store hides an ended session whose key was kept for a slow request
   const id = (await site.store.namespace('sessions/').range({ prefix: '' })).entries[0]?.keyText() ?? ''
   await site.pass(55_000)
   await site.visit(() => site.wait(7000))
-  expect(await site.leftMs()).toBeGreaterThan(0)
+  expect(await site.store.get(`sessions/${id}`)).not.toBeNull()
   expect(await new FastifySessionStore(site.store).get(id)).toBeNull()
+})
+
+it('a slow Fastify request does not move back the date that an earlier release has stored meanwhile', async () => {
+  const site = await siteOf({ library: 'Fastify' })
+  await site.logIn()
+  const stored = async () => (await site.store.range({ prefix: 'sessions/' })).entries[0]?.json<{ cookie: object }>()
+  const key = (await site.store.range({ prefix: 'sessions/' })).entries[0]?.keyText() ?? ''
+  const expires = new Date(Date.now() + HOUR_MS + MINUTE_MS).toJSON()
+  await site.visit(async () => {
+    const session = await site.pass(MINUTE_MS).then(stored)
+    await site.store.put(key, JSON.stringify({ ...session, cookie: { ...session?.cookie, expires } }), { ttlMs: HOUR_MS })
+  })
+  expect(await stored()).toMatchObject({ cookie: { expires } })
 })
 
 it('adds no further slack to a copy of a Fastify session', async () => {
@@ -482,36 +536,6 @@ it('adds no further slack to a copy of a Fastify session', async () => {
   const id = (await site.store.namespace('sessions/').range({ prefix: '' })).entries[0]?.keyText() ?? ''
   for (let copy = 0; copy < 3; copy++) await sessions.set(id, { ...(await sessions.get(id)) })
   expect(await site.leftMs()).toBe(leftMs)
-})
-
-it('undoes no change if the Fastify plugin is in an unknown file, and writes a save after the response', async () => {
-  const sessions = new FastifySessionStore(await openStore())
-  await sessions.set('id', { cookie: {} })
-  const read = await new Promise<object | null | undefined>((resolve) => void sessions.get('id', (_, found) => resolve(found)))
-  const session: { cookie?: object; save(): Promise<void> } = { ...read, save: (): Promise<void> => sessions.set('id', session) }
-  const server = createServer((raw, response) => {
-    Object.assign(session, { [Symbol('request')]: { raw } })
-    void session.save().then(() => response.end())
-  })
-  const changed = { cookie: {}, user: 'bob' }
-  await sessions.set('id', changed)
-  await fetch(await listen(server))
-  expect(await sessions.get('id')).toEqual(changed)
-  await session.save()
-  expect(await sessions.get('id')).toEqual({ cookie: {} })
-})
-
-it('requests share one timer delay, because Node.js keeps a list for each delay until it has passed', async () => {
-  const site = await siteOf({ library: 'Fastify', cookie: { maxAge: 5 * MINUTE_MS } })
-  await site.logIn()
-  // Not a spy: `restoreAllMocks` in a later file would put the fake timer back.
-  const fake = setTimeout
-  const timers = vi.fn(fake)
-  Object.assign(globalThis, { setTimeout: timers })
-  onTestFinished(() => void Object.assign(globalThis, { setTimeout: fake }))
-  for (let request = 0; request < 5; request++) await site.pass(7).then(() => site.visit())
-  const delays = timers.mock.calls.map(([, ms = 0]) => ms).filter((ms) => ms >= MINUTE_MS)
-  expect(delays).toEqual(Array(5).fill(MINUTE_MS))
 })
 
 it('Fastify keeps a session that would end minutes into its request', async () => {
@@ -533,13 +557,6 @@ describe.each(['Express with resave', 'Fastify'] as const)('%s, through a store 
   })
 })
 
-it("writes an Express application's own save through a store that awaits", async () => {
-  const site = await siteOf({ library: 'Express with resave', delaysSaves: true })
-  await site.logIn()
-  await site.visit((session) => site.logIn('bob').then(() => call(session, 'save')))
-  expect(await site.visit()).toBe('ann')
-})
-
 it.each([
   { library: 'Express', forwards: ['touch'] },
   { library: 'Express with resave', forwards: ['touch', 'createSession'] },
@@ -550,24 +567,14 @@ it.each([
   expect([await site.visit(() => site.visit((session) => call(session, 'destroy'))), await site.visit()]).toEqual(['ann', 'nobody'])
 })
 
-it('renews a session, but does not revive one, if a wrapper has only the required methods and relies on resave', async () => {
+it('renews a session, and stores one that expires in a request, if a wrapper has only the required methods and relies on resave', async () => {
   const site = await siteOf({ library: 'Express with resave', cookie: { maxAge: MINUTE_MS }, forwards: ['get', 'set', 'destroy'] })
   await site.logIn()
   await site.pass(58_000)
   const renewing = await site.visit()
   await site.pass(58_000)
   const outlasting = await site.visit(() => site.wait(5000))
-  expect({ renewing, outlasting, next: await site.visit() }).toEqual({ renewing: 'ann', outlasting: 'ann', next: 'nobody' })
-})
-
-it("writes a session that a Fastify application passes to the store's set", async () => {
-  const site = await siteOf({ library: 'Fastify' })
-  await site.logIn()
-  await site.visit(async (session, request) => {
-    await site.logIn('bob')
-    await Reflect.get(request, 'sessionStore').set(Reflect.get(session, 'sessionId'), session)
-  })
-  expect(await site.visit()).toBe('ann')
+  expect({ renewing, outlasting, next: await site.visit() }).toEqual({ renewing: 'ann', outlasting: 'ann', next: 'ann' })
 })
 
 it('writes no unchanged session in fastify.inject through a store that awaits', async () => {

@@ -54,17 +54,17 @@ async function lastWrite() {
   return Math.max(...entries.map(({ modRevision }) => modRevision))
 }
 
-async function checkSessions(visit) {
+async function checkSessions(visit, keyMinutes) {
   let skipped = 0
   for (let round = 0; round < 20; round++) {
     await visit('/login')
     assert.equal(await (await visit('/user')).text(), 'ann')
-    assert.deepEqual(await minutesLeft('sessions/', 1000), new Set([10]))
+    assert.deepEqual(await minutesLeft('sessions/', 1000), new Set([keyMinutes]))
     const before = await lastWrite()
     await visit('/user')
     skipped += Number((await lastWrite()) === before)
     await visit('/save')
-    assert.ok((await lastWrite()) > before)
+    assert.ok((await lastWrite()) > before, 'a change is written')
     await visit('/logout')
     assert.equal(await (await visit('/user')).text(), 'nobody')
   }
@@ -75,6 +75,7 @@ function withSessionRoutes(app) {
   app.get('/login', (request, response) => void response.send((request.session.user = 'ann')))
   app.get('/user', (request, response) => void response.send(request.session.user ?? 'nobody'))
   app.get('/save', ({ session, sessionStore }, response) => {
+    session.saves = (session.saves ?? 0) + 1
     const respond = () => response.send('saved')
     if (session.save) session.save(respond)
     else sessionStore.set(session.sessionId, session, respond)
@@ -145,7 +146,8 @@ const CHECKS = {
         await app.register(plugin, { ...options, store: new FastifySessionStore(store) })
         return withSessionRoutes(app)
       })
-      await checkSessions(visit)
+      // From version 10 the plugin ends a session at its stored date, and the key stays longer for slow requests.
+      await checkSessions(visit, /@[689]\./.test(spec) ? 10 : 20)
     }
   },
   async 'express-session'(session) {
@@ -153,7 +155,7 @@ const CHECKS = {
     for (const resave of [true, false]) {
       const options = { secret, cookie: { maxAge: 10 * MINUTE_MS }, resave, saveUninitialized: false }
       const create = (store) => withSessionRoutes(load('express')().use(session({ ...options, store: new ExpressSessionStore(store) })))
-      await checkSessions(await visitor(create))
+      await checkSessions(await visitor(create), 10)
     }
   },
   async keyv(library) {

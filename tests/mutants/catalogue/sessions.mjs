@@ -2,6 +2,7 @@
 /** Bugs in the session adapters. */
 
 const SESSIONS = ['packages/adapters/src/sessions.slow.test.ts']
+const WRAPPED = ['packages/adapters/src/wrapped-store.test.ts']
 const HELD = ['packages/adapters/src/held-responses.slow.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -9,43 +10,37 @@ export const sessions = [
   {
     key: 'SA1',
     title: "a renewal overwrites another request's save or logout",
-    patches: [['adapters/sessions', 'compare: [{ key, modRevision: version.modRevision }]', 'compare: []']],
+    patches: [['adapters/session-expiry', 'compare: [{ key, modRevision: current.modRevision }]', 'compare: []']],
     tests: SESSIONS,
   },
   {
     key: 'SA2',
     title: 'a renewal lengthens a lifetime that another request has shortened',
-    patches: [['adapters/sessions', 'if (isShorter(this.lifetimeOf(sessionOf(current)), readLifetimeMs))', 'if (false)']],
+    patches: [['adapters/session-expiry', 'isShorter(lifetimeOf(stored, rules.ttlMs), readLifetimeMs)', 'false']],
     tests: SESSIONS,
   },
   {
     key: 'SA3',
-    title: "the application's save of an unchanged session stores nothing",
-    patches: [['adapters/sessions', ' && isOfLibrary()', '']],
-    tests: SESSIONS,
+    title: "a wrapper's save undoes a logout",
+    patches: [['adapters/sessions', 'compare: [{ key: TOMBSTONES + key, version: 0 }]', 'compare: []']],
+    tests: WRAPPED,
   },
   {
     key: 'SA4',
-    title: 'the renewal of a session that is gone stores it again',
-    patches: [
-      [
-        'adapters/sessions',
-        "=== false)\n                return 'gone'",
-        '=== false) return this.#put(keys, { ...write, mayCreate: true }, read.json)',
-      ],
-    ],
+    title: 'the save of an expired session reports success',
+    patches: [['adapters/sessions', 'if (save.isOfRequest && (await', 'if (save.isOfRequest || (await']],
     tests: SESSIONS,
   },
   {
     key: 'SA5',
     title: "Fastify's key expires during a slow request",
-    patches: [['adapters/slow-requests', 'if (!this.#sessions.isWriting(key))', 'if (false)']],
+    patches: [['adapters/session-expiry', 'MAX_GRACE_MS = 600_000', 'MAX_GRACE_MS = 0']],
     tests: SESSIONS,
   },
   {
     key: 'SA6',
     title: "Fastify's store returns an ended session whose key was kept for a slow request",
-    patches: [['adapters/fastify-session', '&& hasEnded(read)', '&& false']],
+    patches: [['adapters/fastify-session', '(hasOriginalMaxAge(read) &&', '(false &&']],
     tests: SESSIONS,
   },
   {
@@ -57,7 +52,7 @@ export const sessions = [
   {
     key: 'SA8',
     title: 'a change stores a session again that has ended',
-    patches: [['adapters/sessions', 'mayCreate: !origin.hasBeenStored', 'mayCreate: true']],
+    patches: [['adapters/sessions', 'origin || accepts ? []', 'accepts ? []']],
     tests: SESSIONS,
   },
   {

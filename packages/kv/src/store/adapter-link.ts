@@ -14,6 +14,8 @@ export interface StoreTiming {
 export interface AdapterLink extends StoreTiming {
   /** The tasks that `close()` runs first. */
   readonly closeTasks: Set<CloseTask>
+  /** The whole prefix of a namespace. */
+  readonly prefix?: Uint8Array
   /** Undefined for a client. */
   readonly incarnation?: Incarnation | undefined
 }

@@ -83,7 +83,8 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     channel: <T>(channelName: string, parse?: Parser<T>) => channelOf(view, channelName, parse),
     json: <T>(parse?: Parser<T>) => jsonStore(view, (selection, options) => shared.deleteValues(selection, options, prefix), parse),
   }
-  return withAdapterLink(view, adapterLinkOf(store))
+  const link = adapterLinkOf(store)
+  return withAdapterLink(view, link && { ...link, prefix: prefix.join('') })
 }
 
 function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {

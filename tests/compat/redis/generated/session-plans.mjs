@@ -22,8 +22,8 @@ function drawActions(random, name) {
   if (name === 'change') return [{ name, value: random.pick(['en', 'de']) }]
   if (name === 'maxAge') return [{ name, value: random.pick(MAX_AGES_MS) }]
   if (name !== 'overlap') return [{ name }]
-  // Because of DIFFERENCES.unchanged, a request saves after another has overlapped it.
-  return [{ name, value: drawActions(random, random.pick(['change', 'change', 'destroy'])) }, { name: 'save' }]
+  // Because of DIFFERENCES.unchanged, a request saves a change after another has overlapped it.
+  return [{ name, value: drawActions(random, random.pick(['change', 'change', 'destroy'])) }, { name: 'count' }, { name: 'save' }]
 }
 
 function drawRequest(random, isExpress) {
@@ -38,7 +38,7 @@ function drawStep(random, isExpress) {
   if (dice < 3) return { type: 'pause', ms: random.pick(PAUSES_MS) }
   if (dice < 4) return { type: 'storeCopy' }
   if (dice >= 6) return drawRequest(random, isExpress)
-  return { type: 'useKept', actions: [...drawActions(random, random.pick(['read', 'change', 'touch'])), { name: 'save' }] }
+  return { type: 'useKept', actions: [...drawActions(random, random.pick(['read', 'change', 'touch'])), { name: 'count' }, { name: 'save' }] }
 }
 
 /** A request that changes little, so that its ending decides whether it renews the session. */

@@ -16,6 +16,8 @@ const FILE = `${import.meta.dirname}/differences.mjs`
 /** This close to an expiry, DIFFERENCES.slack would decide. So no pause ends there. */
 const UNDECIDED_MS = 2 * MINUTE_MS
 const SLOW_MS = 1.25 * MINUTE_MS
+/** DIFFERENCES.lateRenewal. */
+const RENEWAL_MS = 1000
 const STORE_METHODS = ['get', 'set', 'touch', 'destroy', 'compareAndSet']
 
 /** In Fastify it uses the promise, because `reload` with a callback corrupts a session of the plugin's version 11.1. */
@@ -28,6 +30,7 @@ function call(session, method) {
 const ACTIONS = {
   read: ({ session }) => ({ language: session.language, maxAge: session.cookie.maxAge }),
   change: ({ session }, value) => (session.language = value),
+  count: ({ session }) => (session.count = (session.count ?? 0) + 1),
   maxAge: ({ session }, value) => (session.cookie.maxAge = value),
   touch: ({ session }) => void session.touch(),
   save: ({ session }) => call(session, 'save'),
@@ -100,6 +103,7 @@ class SessionSite {
   #calls = new StoreCalls()
   #servers = []
   #store
+  #isFastify = false
   #ids = []
   #cookie = ''
   #handlers = []
@@ -121,6 +125,7 @@ class SessionSite {
     else await app.register(library === 'Fastify' ? fastifySession : load('@fastify/session'), { ...options, idGenerator: newId })
     app.get('/', (request, response) => handle(request, response).then(() => response))
     this.#store = store
+    this.#isFastify = library !== 'Express'
     this.#servers.push(await listen(app))
   }
 
@@ -141,6 +146,7 @@ class SessionSite {
     const response = await send(this.#servers[instance], '/', { headers: { cookie: this.#cookie }, signal: leaving.signal })
     await handled
     await this.#calls.ended()
+    await this.#side.pass(RENEWAL_MS)
     const cookie = response?.headers['set-cookie']?.at(-1)
     this.#cookie = cookie?.split(';')[0] ?? this.#cookie
     // An error page has a stack trace. After a late error, Redis sends the last byte only if it wins a race.
@@ -170,8 +176,10 @@ class SessionSite {
     await this.#side.pass((this.#pausesMs[this.#pauses++] ??= ms))
   }
 
-  useKept({ actions }) {
-    return this.#act({ session: this.kept }, actions)
+  async useKept({ actions }) {
+    const results = await this.#act({ session: this.kept }, actions)
+    await this.#side.pass(RENEWAL_MS)
+    return results
   }
 
   /** Changes every session, as an administrator's script does. */
@@ -184,7 +192,7 @@ class SessionSite {
       const session = await this.#store.get(id)
       // DIFFERENCES.originalExpires.
       delete session?.cookie.originalExpires
-      return session ? [[id, { session, leftMs: await this.#side.sessionLeftMs(id) }]] : []
+      return session ? [[id, { session, leftMs: await this.#side.sessionLeftMs(id, this.#isFastify && Boolean(session.cookie.originalMaxAge)) }]] : []
     })
     return Object.fromEntries((await Promise.all(entries)).flat())
   }
@@ -204,7 +212,8 @@ export async function runSessions(plan, side, load, pausesMs) {
   const [site, records] = [new SessionSite(side, pausesMs), []]
   try {
     for (let instance = 0; instance < 2; instance++) await site.addInstance(plan, load)
-    for (const step of plan.steps) records.push({ response: await site[step.type](step), stored: await site.stored() })
+    for (const step of plan.steps)
+      records.push({ response: await site[step.type](step), stored: await site.stored(), refusals: side.refusals?.splice(0).length })
     return records
   } finally {
     site.close()
@@ -227,7 +236,10 @@ export function compareSessions(plan, ours, theirs, realMs) {
   const slackMs = plan.storeOptions.exactExpiry ? 0 : 1000
   const tolerances = { expires: slackMs, maxAge: slackMs, leftMs: slackMs + realMs }
   for (const step of plan.steps.keys()) {
-    const [difference] = differencesOf(ours[step], theirs[step], tolerances)
+    // DIFFERENCES.failedSave. connect-redis' response has left by the time that its save fails.
+    const isReplaced = theirs[step].refusals > 0 && ours[step].response?.status === 503
+    const compared = ({ response, stored }) => ({ response: isReplaced ? response.results : response, stored })
+    const [difference] = differencesOf(compared(ours[step]), compared(theirs[step]), tolerances)
     if (difference !== undefined) return { step, ...difference }
   }
   return null

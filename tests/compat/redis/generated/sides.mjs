@@ -10,6 +10,7 @@ import { iterations, StoreCalls } from './http.mjs'
 const PACKAGES = ['redis@6.4.0', 'ioredis@6.2.0', 'connect-redis@11.0.0', 'rate-limit-redis@6.0.2', '@fastify/session@11.1.1']
 /** Every call to Balsa takes this many event-loop iterations, so that a handler's next steps find its write pending. */
 const LATENCY_ITERATIONS = 8
+const FASTIFY_GRACE_MS = 600_000
 const REAL_TIMERS = { setTimeout, clearTimeout }
 const PASS_TIME = `for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('PEXPIRE', key, redis.call('PTTL', key) - ARGV[1]) end`
 const SET_IF_GENERATION = `local stored = redis.call('GET', KEYS[1])
@@ -82,7 +83,7 @@ export async function inVirtualTime(side, work) {
 /** `loadBalsa` returns an entry point of the build under test, by a name such as `index`. */
 export async function balsaSide(loadBalsa) {
   const store = await loadBalsa('index').testStore()
-  const names = ['get', 'getWithTtl', 'put', 'delete', 'touch', 'increment', 'transaction']
+  const names = ['get', 'getWithTtl', 'leaseInfo', 'put', 'delete', 'touch', 'increment', 'transaction']
   for (const name of names) {
     const call = store[name].bind(store)
     store[name] = (...given) => iterations(LATENCY_ITERATIONS).then(() => call(...given))
@@ -98,7 +99,8 @@ export async function balsaSide(loadBalsa) {
     fastifyLimits: (blockSize) => ({
       store: loadBalsa('fastify-rate-limit').fastifyRateLimitStore(store, { blockSize, prefix: 'limits/' }),
     }),
-    sessionLeftMs: async (id) => (await store.getWithTtl(`sessions/${id}`)).remainingMs,
+    // DIFFERENCES.slowRequest.
+    sessionLeftMs: async (id, hasGrace) => (await store.getWithTtl(`sessions/${id}`)).remainingMs - (hasGrace ? FASTIFY_GRACE_MS : 0),
     pass: (ms) => store.advance(ms),
     close: () => store.close(),
   }
@@ -121,20 +123,33 @@ function keepingExpiry(sessions) {
   })
 }
 
-/** Applies DIFFERENCES.staysEnded: a session that was read or stored before is stored only while its key exists. */
-function stayingEnded(sessions) {
+/**
+ * Applies DIFFERENCES.staysEnded: a session that was read or stored before is stored only while its key exists. Its save
+ * fails otherwise, unless the session was destroyed.
+ */
+function stayingEnded(sessions, { destroyedIds, refusals }) {
+  const destroy = sessions.destroy.bind(sessions)
   const [get, set, storedIds] = [sessions.get.bind(sessions), sessions.set.bind(sessions), new WeakMap()]
   // The libraries copy this property into their session. JSON leaves it out.
   const marked = (session, id) => session && Object.assign(session, { readAs: { id, toJSON: () => undefined } })
   return Object.assign(sessions, {
     get: (id, done) => (done ? get(id, (error, session) => done(error, marked(session, id))) : get(id)),
+    destroy(id, done) {
+      destroyedIds.add(id)
+      return destroy(id, done)
+    },
     set(id, session, done) {
       const hasBeenStored = session.readAs?.id === id || storedIds.get(session) === id
       storedIds.set(session, id)
       if (!hasBeenStored) return set(id, session, done)
       // Write at once, because the session may change later. Take the write back if the key was missing.
       const checked = [sessions.client.exists(`sess:${id}`), new Promise((resolve) => set(id, session, resolve))]
-      return Promise.all(checked).then(([count, error]) => (count === 1 ? done(error) : sessions.destroy(id, done)))
+      const refuse = () => {
+        if (destroyedIds.has(id)) return done(null)
+        refusals.push(id)
+        return done(new Error('the session has ended'))
+      }
+      return Promise.all(checked).then(([count, error]) => (count === 1 ? done(error) : destroy(id, refuse)))
     },
   })
 }
@@ -158,10 +173,12 @@ export async function redisSide(load, endpoint) {
   await client.connect()
   // connect-redis exports nothing to `require`, so this names its file.
   const { RedisStore } = load('./node_modules/connect-redis/dist/connect-redis.js')
+  const ended = { destroyedIds: new Set(), refusals: [] }
   return {
     isQuick: true,
-    expressSessions: ({ disableTouch }) => stayingEnded(keepingExpiry(new RedisStore({ client, disableTouch }))),
-    fastifySessions: () => withCompareAndSet(stayingEnded(new RedisStore({ client }))),
+    refusals: ended.refusals,
+    expressSessions: ({ disableTouch }) => stayingEnded(keepingExpiry(new RedisStore({ client, disableTouch })), ended),
+    fastifySessions: () => withCompareAndSet(stayingEnded(new RedisStore({ client }), ended)),
     expressLimits: () => new (load('rate-limit-redis').RedisStore)({ sendCommand: (...command) => client.sendCommand(command) }),
     fastifyLimits: () => ({ redis: ioredis }),
     sessionLeftMs: (id) => client.pTTL(`sess:${id}`),
