@@ -275,7 +275,7 @@ describe('opening and closing a mirror', () => {
   })
 
   it('closes with TOO_LARGE when the selection outgrows maxBytes', async () => {
-    const { log, store, mirror, changes } = await mirrored(4, { maxBytes: 2000 })
+    const { log, store, mirror, changes } = await mirrored('Balsa', { maxBytes: 2000 })
     for (let round = 0; round < 5; round++) await log.run(store.put('m/a', 'x'.repeat(900)))
     await log.run(store.put('m/c', ''))
     expect(await mirror.closed).toEqual(code('TOO_LARGE'))
