@@ -192,7 +192,9 @@ async function turn(side: Side, { work, pace }: Load) {
   }
 }
 
-/** Warms up by a number of calls, after which V8 optimizes, and in rotation. Some calls run nearly alone, because those take other paths. */
+/**
+ * Warms up by a number of calls, after which V8 optimizes, and in rotation. Some calls run nearly alone, because those take other paths.
+ */
 async function warmUp(sides: readonly Side[]) {
   for (const work of new Set(loads.flatMap((load) => (load.work === 'besieged' ? ['page', 'flood'] : load.work)))) {
     const count = warmUpCalls / WARM_UP_TURNS / (work === 'page' || work === 'chat' ? 1 : 5)

@@ -19,7 +19,9 @@ const SUFFIX = '.late.js'
 /** commonjs.ts turns `REQUIRE_NOW(import(name))` into `require(name)`, for which an ES module has no syntax. */
 export const REQUIRE_NOW = '__requireNow'
 
-/** Each call asks `require` again. After `jest.resetModules()`, a module that was kept would meet new copies of those that it loads later. */
+/**
+ * Each call asks `require` again. After `jest.resetModules()`, a module that was kept would meet new copies of those that it loads later.
+ */
 const forwarders = (file: string, names: readonly string[]) =>
   names.map((name) => `export function ${name}(...args) { return ${REQUIRE_NOW}(import(${JSON.stringify(file)})).${name}(...args) }`)
 

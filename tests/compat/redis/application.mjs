@@ -20,7 +20,9 @@ async function withRedis() {
   const client = await load('redis')
     .createClient({ url: `redis://${valkey}` })
     .connect()
-  const [ioredis, { RedisStore }] = [new (load('ioredis'))(valkey), await import('connect-redis')]
+  const ioredis = new (load('ioredis'))(valkey)
+  // connect-redis exports nothing to `require`, so this names its file.
+  const { RedisStore } = load('./node_modules/connect-redis/dist/connect-redis.js')
   const compareAndSet = async (id, generation, session, done) => {
     const isSet = await ioredis.eval(COMPARE_AND_SET, 1, `sess:${id}`, generation, JSON.stringify(session), MAX_AGE_MS)
     done(isSet ? null : Object.assign(new Error('changed'), { code: 'ENOENT' }))
