@@ -7,7 +7,7 @@ import type { Random } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { drawMarkedLease, hasMark } from './lease-ids.js'
-import { unmarkedQueueBytes } from './legacy/worker-keys.js'
+import { unmarkedQueueBytes } from './unmarked-puts.js'
 import type { PutOperation } from './txn.js'
 
 export const WORKER_LEASE_MARK = 0x2ba16n

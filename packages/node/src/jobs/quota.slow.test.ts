@@ -2,15 +2,22 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Job } from '@balsa/kv'
+import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
+import { connect } from '../connect.js'
 import type { ManagedStore } from '../embedded/managed-store.js'
 import { openStore } from '../open-store.js'
 
 const LONG_WAIT = { timeout: 60_000 }
 
-async function openSmall(): Promise<ManagedStore> {
+async function openSmall(more: { clientAddress?: string } = {}): Promise<ManagedStore> {
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-jobs-'))
-  const store = await openStore({ dataDir, quotaBackendBytes: 1024 * 1024, logger: { debug() {}, info() {}, warn() {}, error() {} } })
+  const store = await openStore({
+    dataDir,
+    ...more,
+    quotaBackendBytes: 1024 * 1024,
+    logger: { debug() {}, info() {}, warn() {}, error() {} },
+  })
   onTestFinished(async () => {
     await store.close()
     await rm(dataDir, { recursive: true })
@@ -84,4 +91,17 @@ it('two workers that start on a full store run each job once, and record its fai
   expect(runs.toSorted((a, b) => a - b)).toEqual(numbers)
   expect(await queue.get(failing?.id ?? '')).toMatchObject({ state: 'waiting', failures: 1 })
   await expect(queue.add(99)).rejects.toMatchObject({ code: 'NO_SPACE' })
+})
+
+it("a worker drains a full store through etcd's API, which cannot mark its claims", async () => {
+  const clientAddress = `127.0.0.1:${(await freePorts(1)).join()}`
+  const store = await openSmall({ clientAddress })
+  await Promise.all([1, 2, 3].map((n) => store.queue('q').add(n)))
+  let ballast = 0
+  const fill = (): Promise<unknown> => store.put(`ballast/${ballast++}`, new Uint8Array(512 * 1024)).catch((error: unknown) => error)
+  await expect.poll(fill, LONG_WAIT).toMatchObject({ code: 'NO_SPACE' })
+  await using client = await connect({ endpoints: [clientAddress], protocol: 'etcd' })
+  const done: number[] = []
+  client.queue<number>('q').work(({ data }) => void done.push(data))
+  await expect.poll(() => done.toSorted((a, b) => a - b), LONG_WAIT).toEqual([1, 2, 3])
 })
