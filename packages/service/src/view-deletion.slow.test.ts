@@ -64,6 +64,29 @@ describe.each([8, MAX_CLUSTER_VERSION])("a view's delete of a range at cluster v
       expect(await listed(other)).toEqual(['later'])
     }))
 
+  it.each([{}, { ttlMs: 60_000 }])('finishes while a cache is being filled with %o, and spares a lock that is taken meanwhile', (options) =>
+    withStore(async (store, other) => {
+      const [mine, theirs] = [store.namespace('cache/'), other.namespace('cache/')]
+      let [next, isFilling] = [0, true]
+      const fill = async (): Promise<void> => {
+        while (isFilling) await theirs.json().put(`item/${next++}`, 1, options)
+      }
+      await theirs.json().put('item/first', 1, options)
+      const filling = Promise.all(Array.from({ length: 8 }, fill))
+      const [result, held] = await Promise.all([
+        mine
+          .json()
+          .delete(ALL)
+          .finally(() => (isFilling = false)),
+        theirs.lock('refill'),
+      ])
+      await filling
+      expect(result.deleted).toBe(true)
+      expect(await mine.get('item/first')).toBeNull()
+      expect(await mine.get(held.key)).not.toBeNull()
+    }),
+  )
+
   it("never keeps a part of another client's transaction", () =>
     withStore(async (store, other) => {
       for (let round = 0; round < 10; round++) {
@@ -88,6 +111,14 @@ it('deletes between any number of queues', () =>
     expect(await listed(store)).toEqual([])
     for (const user of users) expect(await user.queue('mail').counts()).toMatchObject({ waiting: 1 })
   }))
+
+it("is one command also if it is a member's first write", async () => {
+  const cluster = await ServiceCluster.start([MAX_CLUSTER_VERSION, MAX_CLUSTER_VERSION, MAX_CLUSTER_VERSION])
+  const other = cluster.clientOf(cluster.withRole('leader'))
+  const users = Array.from({ length: 150 }, (_, at) => other.namespace(`user/${at}/`))
+  await cluster.run(Promise.all(users.flatMap((user) => [user.json().put('name', ''), user.queue('mail').add(1)])))
+  expect(await cluster.run(cluster.storeOn(cluster.withRole('follower')).json().delete(ALL))).toMatchObject({ count: 150 })
+})
 
 describe('without the command of version 9', () => {
   it('spares a job that is added between the listing and the deletion', () =>

@@ -2,15 +2,23 @@
  * A view's deletion of a range on etcd and at cluster version 8, which have no command for it.
  *
  * The range has `ann`, `cy/_jobs/1/mail/job/7` and `dan`. One transaction deletes all that comes before `cy/_jobs/1/`, and all that comes
- * after it. Its condition is that no key has been created there since the listing, because that could be a new lock. If the condition
- * fails, the new keys are listed, and the transaction is tried again.
+ * after it. Its condition is that no key has been created there since the listing, because that could be a new lock.
+ *
+ * A cache that is being filled never meets that condition. So a repeated attempt spares the view's own queues and channels in any case, and
+ * asks only that the new keys have the same kind of lease as the listed ones, which rules out a lock. It cannot see the very first key of a
+ * nested namespace's queues, if that is created between the listing and the transaction.
  */
 import {
   boundsOf,
   type ByteString,
+  CHANNELS_ROOT,
   type Compare,
+  FIRST_KEY_LEASE,
+  isIn,
+  isKeyLease,
   isOwnByMetadata,
   isOwnKey,
+  JOBS_ROOT,
   keyFromString,
   type KeyRange,
   keyToString,
@@ -20,7 +28,7 @@ import { BalsaError } from '@balsa/raft'
 import { type Budget, hasCode, type MultiStepEnvironment } from '../calls/budget.js'
 import { prefixRange, toKeyRange } from '../calls/selection.js'
 import { guardedResult, guardedTxn, toKeyValue, unexpectedResponse } from '../calls/transactions.js'
-import type { DeleteOptions, DeleteResult, KeyValue, Selection } from '../store-types.js'
+import type { DeleteOptions, DeleteResult, Selection } from '../store-types.js'
 
 interface Deletion {
   readonly selection: Selection
@@ -32,48 +40,72 @@ interface Deletion {
 /** The ranges that hold only Balsa's own keys: the end of each, by its start. */
 type Spared = Map<ByteString, ByteString>
 
+interface Listing {
+  readonly revision: number
+  readonly spared: Spared
+  /** The lease of each of the application's keys. */
+  readonly leases: Map<ByteString, bigint>
+}
+
 const HINT = 'Delete smaller ranges, or call `delete` on the store or the namespace, which spares no key.'
 
 export async function deleteListed(environment: MultiStepEnvironment, budget: Budget, deletion: Deletion): Promise<DeleteResult> {
-  const { store, commands } = environment
-  const spared: Spared = new Map()
-  let hasConflicted = false
+  const whole = toKeyRange(deletion.selection)
+  const namespace = keyToString(whole.key).slice(0, deletion.viewBytes)
+  let isRepeated = false
   try {
-    for (let revision = 0; ; await budget.backOff()) {
-      // etcd 3.7 leaves the leases out of a listing of keys.
-      const unseen = { keysOnly: !commands.isEtcd, minCreateRevision: revision + 1 }
-      // Read the revision first, because a listing without entries would not tell it.
-      revision = (await store.transaction({}, budget.inTurn())).revision
-      for await (const entry of store.entries(deletion.selection, { ...unseen, ...budget.inTurn() }))
-        await spareIfOwn(environment, budget, entry, deletion.viewBytes, spared)
-      const result = await send(environment, budget, rangesAround(toKeyRange(deletion.selection), spared), revision, deletion.options)
+    for (; ; await budget.backOff()) {
+      const listing = await list(environment, budget, deletion)
+      if (isRepeated) for (const root of [JOBS_ROOT, CHANNELS_ROOT]) spareRoot(listing.spared, namespace + root)
+      const ranges = rangesAround(whole, listing.spared)
+      const compares = ranges.map((range) => (isRepeated ? sameLeases(range, listing) : null) ?? noNewKey(range, listing))
+      const result = await send(environment, budget, ranges, compares, deletion.options)
       if (result !== null) return result
-      hasConflicted = true
+      isRepeated = true
     }
   } catch (cause) {
-    if (!hasConflicted || !hasCode(cause, 'DEADLINE')) throw cause
+    if (!isRepeated || !hasCode(cause, 'DEADLINE')) throw cause
     throw new BalsaError('DEADLINE', 'delete: other clients kept creating keys in the range', { cause, hint: HINT })
   }
 }
 
-async function spareIfOwn(
-  { store }: MultiStepEnvironment,
-  budget: Budget,
-  entry: KeyValue,
-  viewBytes: number,
-  spared: Spared,
-): Promise<void> {
-  const key = keyToString(entry.key)
-  const inView = key.slice(viewBytes)
-  const library = libraryKeyOf(inView)
-  if (library !== null) {
-    const root = key.slice(0, viewBytes) + library.namespace + library.root
-    spared.set(root, keyToString(prefixRange(keyFromString(root)).rangeEnd))
-    return
+async function list({ store, commands }: MultiStepEnvironment, budget: Budget, { selection, viewBytes }: Deletion): Promise<Listing> {
+  // Read the revision first, because a listing without entries would not tell it.
+  const { revision } = await store.transaction({}, budget.inTurn())
+  const listing: Listing = { revision, spared: new Map(), leases: new Map() }
+  const isOwnByValue = async (key: Uint8Array, inView: ByteString): Promise<boolean> => {
+    const entry = await store.get(key, budget.inTurn())
+    return entry !== null && isOwnKey(inView, entry.lease, () => entry.value)
   }
-  if (isOwnByMetadata(inView, entry.lease) === false) return
-  const whole = await store.get(entry.key, budget.inTurn())
-  if (whole !== null && isOwnKey(inView, whole.lease, () => whole.value)) spared.set(key, `${key}\0`)
+  // etcd 3.7 leaves the leases out of a listing of keys.
+  for await (const entry of store.entries(selection, { keysOnly: !commands.isEtcd, ...budget.inTurn() })) {
+    const key = keyToString(entry.key)
+    const inView = key.slice(viewBytes)
+    const library = libraryKeyOf(inView)
+    if (library !== null) spareRoot(listing.spared, key.slice(0, viewBytes) + library.namespace + library.root)
+    else if (isOwnByMetadata(inView, entry.lease) ?? (await isOwnByValue(entry.key, inView))) listing.spared.set(key, `${key}\0`)
+    else listing.leases.set(key, entry.lease)
+  }
+  return listing
+}
+
+function spareRoot(spared: Spared, root: ByteString): void {
+  spared.set(root, keyToString(prefixRange(keyFromString(root)).rangeEnd))
+}
+
+const noNewKey = (range: KeyRange, { revision }: Listing): Compare => ({
+  ...range,
+  target: 'createRevision',
+  result: 'less',
+  operand: revision + 1,
+})
+
+/** Returns a condition that no key in the range has a lease, or that all expire by a TTL. Null unless the listed keys meet it. */
+function sameLeases(range: KeyRange, listing: Listing): Compare | null {
+  const bounds = boundsOf(range)
+  const leases = [...listing.leases].filter(([key]) => isIn(bounds, key)).map(([, lease]) => lease)
+  if (leases.every((lease) => lease === 0n)) return { ...range, target: 'lease', result: 'equal', operand: 0n }
+  return leases.every(isKeyLease) ? { ...range, target: 'lease', result: 'greater', operand: FIRST_KEY_LEASE - 1n } : null
 }
 
 /** Returns the parts of the range that are not spared. */
@@ -85,6 +117,7 @@ function rangesAround(range: KeyRange, spared: Spared): KeyRange[] {
     if (end === null || from < end) parts.push({ key: keyFromString(from), rangeEnd: keyFromString(end ?? '\0') })
   }
   for (const [first, end] of [...spared].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    if (to !== null && first >= to) break
     add(first)
     if (end > from) from = end
   }
@@ -92,15 +125,14 @@ function rangesAround(range: KeyRange, spared: Spared): KeyRange[] {
   return parts
 }
 
-/** Returns null if a key has been created in the ranges after `listedRevision`. */
+/** Returns null if a condition has failed. */
 async function send(
   { commands }: MultiStepEnvironment,
   budget: Budget,
   ranges: readonly KeyRange[],
-  listedRevision: number,
+  compares: readonly Compare[],
   options: DeleteOptions,
 ): Promise<DeleteResult | null> {
-  const compares = ranges.map((range): Compare => ({ ...range, target: 'createRevision', result: 'less', operand: listedRevision + 1 }))
   const success = ranges.map((range) => ({ type: 'delete', ...range, previous: options.previous ?? false }) as const)
   const txn = guardedTxn(null, options, { type: 'txn', txn: { compares, success, failure: [] } })
   const { outcome, revision } = await commands

@@ -42,7 +42,7 @@ export async function deleteInView(
     await turnOf(order, ticket, budget.limits())
     // The earlier writes have been sent, but a listing must show them.
     await turnOf(order, order.enterBefore(ticket, reading(footprint.writes)), budget.limits())
-    // Any response tells the cluster's version.
+    // A linearizable read tells the cluster's version.
     if (!commands.isEtcd && backend?.clusterVersion === undefined) await store.transaction({}, budget.inTurn())
     return inView(await (hasCommand() ? send(budget.inTurn()) : deleteListed(environment, budget, { selection, viewBytes, options })))
   } finally {
