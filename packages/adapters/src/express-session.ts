@@ -55,7 +55,7 @@ export class ExpressSessionStore extends Store {
     return session
   }
 
-  /** Stores a session, or only renews a request's unchanged one. Fails with KEY_NOT_FOUND if it has ended, except in a race with a logout. */
+  /** Stores a session, or only renews a request's unchanged one. Fails with KEY_NOT_FOUND if it has ended, unless a logout overtook it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     // The library passes every session that it has not generated through its store's `createSession`.
     const isNew = requestOf(session)?.sessionStore === this && this.#sessions.originOf(session) === undefined

@@ -57,7 +57,7 @@ export class FastifySessionStore {
     return settle(reading, callback)
   }
 
-  /** Stores a session, or only renews a request's unchanged one. Fails with KEY_NOT_FOUND if it has ended, except in a race with a logout. */
+  /** Stores a session, or only renews a request's unchanged one. Fails with KEY_NOT_FOUND if it has ended, unless a logout overtook it. */
   set(id: string, session: StoredSession, callback?: Callback): Promise<void> {
     const write = this.#sessions.set(id, session, this.#saveOf(session))
     holdResponse(requestOf(session), write)

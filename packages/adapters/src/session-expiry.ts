@@ -5,7 +5,7 @@
  * Fastify ends a session at the date in its JSON, so that date has the slack. The key stays for a grace period after it, in which only a
  * request that began in time, such as a slow upload, can still save the session.
  *
- * Renewals leave together, after their responses. Each writes only the revision that it has just read, so it cannot undo a logout or a save.
+ * Renewals leave together, after their responses. Each writes only the revision that it has read, so it undoes no logout or save.
  */
 import type { KeyValue, Namespace } from '@balsa/kv'
 import { reportingTimeLeft } from '@balsa/kv/internal'
