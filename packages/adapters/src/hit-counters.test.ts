@@ -117,7 +117,8 @@ it('fails the second of two limiters whose promises turn out to give the same ke
   expect(await hit(first)).toBe(1)
   await expect(hit(second)).rejects.toMatchObject(NEEDS_PREFIX)
   const statusOfApplication = async () => {
-    const app = await fastify().register(fastifyRateLimit, { store: fastifyRateLimitStore(promised()) })
+    const app = fastify()
+    await app.register(fastifyRateLimit, { store: fastifyRateLimitStore(promised()) })
     return (await app.get('/', () => '').inject('/')).statusCode
   }
   expect({ first: await statusOfApplication(), second: await statusOfApplication() }).toEqual({ first: 200, second: 500 })
