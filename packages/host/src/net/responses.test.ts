@@ -109,6 +109,6 @@ it("responds on its own link after the peer's connection has ended", async () =>
 
 it('drops a response that needs a later cluster version than the peer has', async () => {
   const { node } = await follower()
-  node.transport.send(two, 'control', Uint8Array.of(9), 8, true)
+  node.transport.send(two, 'control', Uint8Array.of(9), 9, true)
   expect(node.transport.statistics.dropped).toBe(1)
 })
