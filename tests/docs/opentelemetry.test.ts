@@ -88,7 +88,14 @@ test("a Replica's proposals and reads are spans, and its management calls add no
     restore: () => Promise.resolve(),
   }
   const members = { a: `127.0.0.1:${await pickPort()}` }
-  await using replica = await balsa.Replica.open({ id: 'a', members, dataDir: newDataDir(), stateMachine, exactlyOnce: true, insecure: true })
+  await using replica = await balsa.Replica.open({
+    id: 'a',
+    members,
+    dataDir: newDataDir(),
+    stateMachine,
+    exactlyOnce: true,
+    insecure: true,
+  })
   await inSpan('request', async () => {
     assert.equal((await replica.propose(Buffer.from('SECRET'))).result, 'SECRET')
     assert.equal(await replica.read('SECRET'), 'SECRET')
