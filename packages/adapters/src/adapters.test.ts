@@ -98,7 +98,7 @@ it('saves a session that was kept alive past its stored date, without giving it 
   await sessions.set('id', Object.assign(loaded, { user: 'ann' }))
   expect([await sessions.get('id'), await hoursLeft(store)]).toMatchObject([{ user: 'ann' }, 1])
   await store.advance(HOUR_MS)
-  await expect(sessions.set('id', loaded)).rejects.toMatchObject({ code: 'KEY_NOT_FOUND' })
+  await expect(sessions.set('id', Object.assign(loaded, { user: 'bob' }))).rejects.toMatchObject({ code: 'KEY_NOT_FOUND' })
   expect(await sessions.get('id')).toBe(null)
 })
 

@@ -1,6 +1,5 @@
 // oxlint-disable typescript/no-misused-promises -- express-session passes a callback, and the promise then never rejects.
 import type { IncomingMessage } from 'node:http'
-import { Readable } from 'node:stream'
 import type { KeyValue, Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
 import { Cookie, type SessionData, Store } from 'express-session'
@@ -8,7 +7,7 @@ import { type Callback, settle } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'
 import { holdResponse, holdResponses } from './held-responses.js'
 import { expiryOf } from './session-json.js'
-import { logOut, SESSION_OPTIONS, Sessions, type SessionStoreOptions, TOMBSTONES } from './sessions.js'
+import { SESSION_OPTIONS, Sessions, type SessionStoreOptions, TOMBSTONES } from './sessions.js'
 
 export type { SessionStoreOptions } from './sessions.js'
 
@@ -55,7 +54,7 @@ export class ExpressSessionStore extends Store {
     return session
   }
 
-  /** Stores a session, or only renews a request's unchanged one. Fails with KEY_NOT_FOUND if it has ended, unless a logout overtook it. */
+  /** Stores a session, or renews a request's unchanged one. A write after its end fails with KEY_NOT_FOUND, unless a logout overtook it. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     // The library passes every session that it has not generated through its store's `createSession`.
     const isNew = requestOf(session)?.sessionStore === this && this.#sessions.originOf(session) === undefined
@@ -106,19 +105,18 @@ export class ExpressSessionStore extends Store {
 
   /** Destroys all sessions. */
   override clear(callback?: Callback): Promise<void> {
-    const { calls, prefix, rules } = this.#sessions
-    // Other calls wait only for the deletes. The slower logouts follow, and also delete what a wrapper has saved in between.
+    const { calls, prefix } = this.#sessions
+    // Other calls and responses wait only for the deletes. The slower tombstones follow.
     const deleting = calls.alone(async (keys) => {
       const ids = keys.namespace(prefix)
       const { revision } = await ids.range(this.#allIds, { countOnly: true })
       await deleteRange(ids, '', this.#allIds.to)
-      const record = (entry: KeyValue): Promise<void> => logOut(keys, prefix + entry.keyText(), rules.ttlMs, entry)
-      const recording = Readable.from(ids.entries(this.#allIds, { revision })).forEach(record, { concurrency: 64 })
+      const recording = this.#sessions.recordCleared(keys, ids.entries(this.#allIds, { revision }))
       calls.finishBeforeClose(keys, recording)
       return { recording }
     })
     const write = deleting.then(({ recording }) => recording)
-    holdResponses(({ req }) => (req as SessionRequest).sessionStore === this, write)
+    holdResponses(({ req }) => (req as SessionRequest).sessionStore === this, deleting)
     return this.#sessions.settleWrite(write, callback)
   }
 

@@ -57,7 +57,7 @@ export class FastifySessionStore {
     return settle(reading, callback)
   }
 
-  /** Stores a session, or only renews a request's unchanged one. Fails with KEY_NOT_FOUND if it has ended, unless a logout overtook it. */
+  /** Stores a session, or renews a request's unchanged one. A write after its end fails with KEY_NOT_FOUND, unless a logout overtook it. */
   set(id: string, session: StoredSession, callback?: Callback): Promise<void> {
     const write = this.#sessions.set(id, session, this.#saveOf(session))
     holdResponse(requestOf(session), write)

@@ -91,6 +91,17 @@ describe('Express', () => {
     expect(await userAfterAction(store, url)).toBe('bob')
   })
 
+  it('clear() holds no response while it writes its tombstones', async () => {
+    const store = await openStore()
+    const url = await expressSite(store, (request, response) => [request.sessionStore.clear?.(ignore), response.send('sent')])
+    await (await fetch(`${url}/login`)).text()
+    const recording = Promise.withResolvers<never>()
+    vi.spyOn(store, 'transaction').mockReturnValue(recording.promise)
+    expect(await (await fetch(`${url}/act`)).text()).toBe('sent')
+    expect((await store.range({ prefix: 'sessions/' })).count).toBe(0)
+    recording.reject(new Error('no majority'))
+  })
+
   it("a logout holds no other user's response", async () => {
     const store = await openStore()
     const url = await expressSite(store, (request, response) => [request.sessionStore.destroy('other'), response.send('sent')])

@@ -44,8 +44,9 @@ function withoutTimes(session: StoredSession): string {
 const MAX_DRIFT_MS = 1000
 export const isShorter = (lifetimeMs: number, thanMs: number): boolean => lifetimeMs < 0.99 * thanMs
 
-/** Whether two sessions are equal but for the cookie's dates, which move with every request, and the drift of its lifetime. */
+/** Whether two sessions are equal but for the drift of the cookie's lifetime, and the dates that a lifetime moves in every request. */
 export function isSameSession(one: StoredSession, other: StoredSession): boolean {
+  if (lifetimeOf(one, 0) === 0 && expiryOf(one) !== expiryOf(other)) return false
   const [oneMs, otherMs] = [cookieOf(one).originalMaxAge ?? 0, cookieOf(other).originalMaxAge ?? 0]
   return Math.abs(oneMs - otherMs) <= Math.min(MAX_DRIFT_MS, Math.abs(oneMs) / 100) && withoutTimes(one) === withoutTimes(other)
 }

@@ -51,6 +51,19 @@ describe.each([ExpressSessionStore, FastifySessionStore])('%#', (Class) => {
     expect((await store.range({ prefix: '' })).count).toBe(0)
   })
 
+  it('leaves no tombstone for an id that has no session', async () => {
+    const store = await openStore()
+    await new Class(store).destroy('visitor')
+    expect((await store.range({ prefix: '' })).count).toBe(0)
+  })
+
+  it('does not shorten a tombstone in a second logout', async () => {
+    const { store, sessions } = await stored({}, sessionOf(30 * DAY_MS))
+    await sessions.destroy('id')
+    await sessions.destroy('id')
+    expect((await store.getWithTtl('~logouts/sessions/id'))?.remainingMs).toBe(30 * DAY_MS)
+  })
+
   it('destroys a value that is no JSON', async () => {
     const { store, sessions } = await stored()
     await store.put('sessions/id', '{')
@@ -90,6 +103,53 @@ it.each(['sessions/', ''])('neither lists, counts nor clears a tombstone, with t
   expect(found).toEqual({ ids: ['ann'], length: 1, all: [{ ...sessionOf(), id: 'ann' }] })
   await sessions.clear()
   for (const id of ['ann', 'bob']) await expect(sessions.set(id, sessionOf())).rejects.toMatchObject(ENDED)
+})
+
+describe('clear', () => {
+  async function stored(count: number) {
+    const store = await openStore()
+    const sessions = new ExpressSessionStore(store)
+    await Promise.all(Array.from({ length: count }, (_, at) => sessions.set(`id${at}`, sessionOf())))
+    return { store, sessions }
+  }
+
+  it.each([
+    { count: 0, transactions: 0 },
+    { count: 128, transactions: 2 },
+    { count: 130, transactions: 3 },
+  ])('records $count logouts in $transactions transactions', async ({ count, transactions }) => {
+    const { store, sessions } = await stored(count)
+    const transaction = vi.spyOn(store, 'transaction')
+    await sessions.clear()
+    expect(transaction).toHaveBeenCalledTimes(transactions)
+    expect((await store.range({ prefix: '~logouts/' })).count).toBe(count)
+  })
+
+  it("gives each tombstone its own session's lifetime, and a day if the value is no JSON", async () => {
+    const { store, sessions } = await stored(0)
+    await Promise.all([sessions.set('long', sessionOf(30 * DAY_MS)), sessions.set('short', sessionOf(60_000))])
+    await store.put('sessions/broken', '{')
+    await sessions.clear()
+    const daysOf = async (id: string) => ((await store.getWithTtl(`~logouts/sessions/${id}`))?.remainingMs ?? 0) / DAY_MS
+    const days = { long: await daysOf('long'), short: await daysOf('short'), broken: await daysOf('broken') }
+    expect(days).toEqual({ long: 30, short: 1, broken: 1 })
+  })
+
+  it.each([
+    { code: 'NO_SPACE', warned: [] },
+    { code: 'PERMISSION_DENIED', warned: [expect.stringContaining('~logouts/')] },
+  ] as const)('deletes the sessions although the tombstones are refused with $code', async ({ code, warned }) => {
+    const [{ store, sessions }, warnings] = [await stored(130), recordWarnings()]
+    vi.spyOn(store, 'transaction').mockRejectedValue(new BalsaError(code, 'refused'))
+    await sessions.clear()
+    expect({ length: await sessions.length(), warnings }).toEqual({ length: 0, warnings: warned })
+  })
+
+  it("deletes a wrapper's copy that is saved before its tombstone", async () => {
+    const { sessions } = await stored(1)
+    await Promise.all([sessions.clear(), sessions.set('id0', sessionOf()).catch(() => undefined)])
+    expect(await sessions.get('id0')).toBeNull()
+  })
 })
 
 it('sends the postponed renewals when the store closes', async () => {
