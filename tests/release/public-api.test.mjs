@@ -26,7 +26,7 @@ test(`the supported exports, types, flags, commands, RPCs, messages and error co
     const isKept = (fact) => now.includes(fact) || (SUPPLIED.test(name) && now.includes(`${memberOf(fact)}?`))
     return facts.filter((fact) => !isKept(fact)).map((fact) => `${name}: ${fact}`)
   })
-  assert.deepEqual(missing.toSorted(), REMOVED.toSorted())
+  assert.deepEqual(new Set(missing), new Set(REMOVED))
 })
 
 test(`options and ports require only members that they had in ${PREVIOUS}`, () => {
