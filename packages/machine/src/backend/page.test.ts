@@ -15,11 +15,4 @@ describe('Page', () => {
     const page = new Page(limit, maxBytes).addAll(entries)
     expect([page.entries, page.isFull]).toEqual([entries.slice(0, taken), isFull])
   })
-
-  it('returns the resume key when counting, and counts fewer keys if they are long', () => {
-    const long = Array.from({ length: 100 }, (_, at) => ({ key: String(at).padStart(8192), value: new Uint8Array(0) }))
-    expect(Page.toCount(5).addAll(entries).counted).toEqual({ keys: 5, rest: '4\0' })
-    expect(Page.toCount(6).addAll(entries).counted).toEqual({ keys: 5, rest: null })
-    expect(Page.toCount(4096).addAll(long).counted).toEqual({ keys: 16, rest: `${long[15]?.key}\0` })
-  })
 })

@@ -1,10 +1,7 @@
-import type { CountedKeys, TableEntry } from './backend.js'
+import type { TableEntry } from './backend.js'
 
 /** The page size for stepwise reads. An entry limit alone is not enough: 64 values of 1 MiB would block other work too long. */
 export const PAGE_BYTES: number = 256 * 1024
-
-/** The byte limit of a page that lists keys only to count them. On disk, a key of a few KiB costs as much as a hundred ordinary keys. */
-const COUNTED_BYTES = 128 * 1024
 
 export class Page {
   readonly entries: TableEntry[] = []
@@ -15,16 +12,6 @@ export class Page {
   constructor(limit: number, maxBytes: number = Number.POSITIVE_INFINITY) {
     this.#limit = limit
     this.#bytesLeft = maxBytes
-  }
-
-  /** Creates a page for a backend that implements `countSome` by listing the keys. */
-  static toCount(limit: number): Page {
-    return new Page(limit, COUNTED_BYTES)
-  }
-
-  /** The result for `countSome`, once the page is complete. */
-  get counted(): CountedKeys {
-    return { keys: this.entries.length, rest: this.isFull ? `${this.entries.at(-1)?.key}\0` : null }
   }
 
   get entriesLeft(): number {
