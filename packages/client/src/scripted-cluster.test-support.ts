@@ -13,8 +13,8 @@ import {
   KvStateMachine,
   MAX_CLIENT_FRAME_BYTES,
   MAX_CLUSTER_VERSION,
+  Scheduler,
   type ServerResponse,
-  Turns,
   type Welcome,
   WatchStreams,
   wireError,
@@ -90,7 +90,7 @@ export class ScriptedMember {
       send: (response: ServerResponse) => this.reply(connection, response),
       writable: () => true,
       now: () => clock.now(),
-      turns: new Turns(clock),
+      turns: Scheduler.of(clock),
     }
     this.watches.set(connection, new WatchStreams({ watches: machine.watches, barrier }, output, 1000))
     return {

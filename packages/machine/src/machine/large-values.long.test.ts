@@ -9,7 +9,7 @@ import { MAX_HISTORY_BYTES } from '../model/limits.js'
 import { PLAIN_RANGE, type RangeRequest } from '../model/key-range.js'
 import type { Compare, Txn, TxnOperation } from '../model/txn.js'
 import type { CommandResult } from '../model/result.js'
-import { Turns } from '../scheduling/turns.js'
+import { Scheduler } from '../scheduling/scheduler.js'
 import { WatchStreams } from '../serving/watch-streams.js'
 
 const MIB = 1024 * 1024
@@ -113,7 +113,7 @@ class Member implements Clock {
           },
           writable: () => true,
           now: () => 0,
-          turns: new Turns(this),
+          turns: Scheduler.of({ now: () => 0, defer: (callback) => this.defer(callback) }),
         },
         1,
       )

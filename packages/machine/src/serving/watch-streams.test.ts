@@ -4,14 +4,14 @@ import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import type { ServerResponse } from '../protocol/responses.js'
 import type { Watches } from '../watch/types.js'
-import { Turns } from '../scheduling/turns.js'
+import { Scheduler } from '../scheduling/scheduler.js'
 import { WatchStreams } from './watch-streams.js'
 
 const KIB = 1024
 const EVERYTHING = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1), previous: false, noPut: false, noDelete: false }
 
 let clock: ManualClock
-let turns: Turns
+let turns: Scheduler
 let machine: KvStateMachine
 
 /** A client that accepts every frame while `reads` is true. */
@@ -56,7 +56,7 @@ async function maxPerIteration(clients: readonly Client[]): Promise<number> {
 
 beforeEach(() => {
   clock = new ManualClock()
-  turns = new Turns(clock)
+  turns = Scheduler.of(clock)
   machine = new KvStateMachine()
 })
 

@@ -3,7 +3,8 @@ import { refusalError } from '../model/refusal-error.js'
 import { rangeRefusal } from '../model/txn.js'
 import { type ServerResponse, wireError } from '../protocol/responses.js'
 import type { GuardedWatcher, WatchDelivery, Watches, WatchRequest } from '../watch/types.js'
-import { PULL_BYTES, TURN_BYTES, type Turns } from '../scheduling/turns.js'
+import type { Scheduler } from '../scheduling/scheduler.js'
+import { PULL_BYTES, TURN_BYTES } from '../scheduling/turns.js'
 
 export interface WatchConnection {
   send(response: ServerResponse): void
@@ -11,7 +12,7 @@ export interface WatchConnection {
   writable(): boolean
   now(): number
   /** The member's scheduler. */
-  readonly turns: Pick<Turns, 'next'>
+  readonly turns: Pick<Scheduler, 'next'>
 }
 
 export interface WatchService {

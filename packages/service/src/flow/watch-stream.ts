@@ -4,9 +4,9 @@ import {
   type GuardedWatcher,
   PULL_BYTES,
   type RefusalCode,
+  type Scheduler,
   type StoreEvent,
   TURN_BYTES,
-  type Turns,
   type WatchDelivery,
   type Watches,
   type WatchRequest,
@@ -49,7 +49,7 @@ export type WatchEnd = Exclude<Delivery, { readonly type: 'events' }>
 export interface WatchHost {
   readonly store: { readonly watches: Watches }
   readonly clock: Clock
-  readonly turns: Pick<Turns, 'next'>
+  readonly turns: Pick<Scheduler, 'next'>
   readonly watchProgressIntervalMs: number
   /** Overrides the size in bytes at which a large revision is split into chunks. */
   readonly chunkBytes?: number
