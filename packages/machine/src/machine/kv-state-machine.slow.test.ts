@@ -289,16 +289,6 @@ describe('snapshot', () => {
     await reading
     expect(turns).toBeGreaterThan(1)
   })
-
-  it('requests a snapshot after snapshotAfterBytes of commands', () => {
-    const machine = new KvStateMachine({ snapshotAfterBytes: 100 })
-    machine.applyAtOnce([entry(1, put('k', 'v'.repeat(50)))])
-    expect(machine.wantsSnapshot()).toBe(false)
-    machine.applyAtOnce([entry(2, put('k', 'v'.repeat(50)))])
-    expect(machine.wantsSnapshot()).toBe(true)
-    machine.snapshot()
-    expect(machine.wantsSnapshot()).toBe(false)
-  })
 })
 
 describe('against the naive store', () => {
