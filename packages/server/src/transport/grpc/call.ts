@@ -6,7 +6,7 @@ import type { Remote, StreamConsumer } from '../http2/stream.js'
 import type { MethodMetrics } from '../../base/metrics/grpc-metrics.js'
 import { checkedLength, MESSAGE_PREFIX_BYTES, MessageReader } from './message-reader.js'
 import { MessageQueue } from './message-queue.js'
-import { type MetadataEntry, type RequestMetadata, responseFields } from './metadata.js'
+import { type RequestMetadata, responseFields } from './metadata.js'
 import type { Method, StreamingCall } from './method.js'
 import type { CallHost } from './call-host.js'
 import type { CallWire } from './call-wire.js'
@@ -15,7 +15,6 @@ import { encodeGrpcMessage, GrpcCode, GrpcError } from './status.js'
 
 const RESPONSE: FlatFields = [':status', '200', 'content-type', CONTENT_TYPE]
 const OK: FlatFields = ['grpc-status', '0']
-const NONE: FlatFields = []
 const NO_BYTES = new Uint8Array(0)
 
 /** The message prefix buffer. All calls can share it, because the stream copies it when it sends. */
@@ -61,7 +60,6 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   #headersSent = false
   #done = false
   #deadline: Timer | null = null
-  #trailers: FlatFields = NONE
   #listeners: ((reason: GrpcError) => void)[] | null = null
   #abort: AbortController | null = null
   #writable: PromiseWithResolvers<void> | null = null
@@ -108,17 +106,6 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   onCancelled(callback: (reason: GrpcError) => void): void {
     if (this.cancelled !== null) callback(this.cancelled)
     else if (!this.#done) (this.#listeners ??= []).push(callback)
-  }
-
-  sendMetadata(entries: readonly MetadataEntry[]): void {
-    const fields = responseFields(entries)
-    if (this.#done || this.#headersSent) return
-    this.#headersSent = true
-    this.#wire.respond([...RESPONSE, ...fields], false, false)
-  }
-
-  setTrailers(entries: readonly MetadataEntry[]): void {
-    this.#trailers = responseFields(entries)
   }
 
   send(message: Uint8Array | readonly Uint8Array[]): boolean {
@@ -311,8 +298,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#sendHeaders()
     if (response instanceof Uint8Array || Array.isArray(response)) this.#sendMessage(response)
     this.#close(GrpcCode.OK)
-    if (this.#trailers.length === 0) this.#wire.end(OK, true)
-    else this.#wire.end([...OK, ...this.#trailers], false)
+    this.#wire.end(OK, true)
   }
 
   /** Sends the parts one by one, because concatenating a large message would block the event loop. */
@@ -344,7 +330,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
 
   #answer(error: GrpcError): void {
     this.#close(error.code)
-    const trailers = error.trailers.length === 0 ? this.#trailers : [...this.#trailers, ...responseFields(error.trailers)]
+    const trailers = responseFields(error.trailers)
     if (!this.#headersSent) return this.#wire.respond(trailersOnly(error.code, error.message, trailers), false, true)
     this.#wire.end(['grpc-status', String(error.code), 'grpc-message', encodeGrpcMessage(error.message), ...trailers], false)
   }

@@ -1,6 +1,6 @@
 import type { FlatFields } from '../http2/hpack/decoder.js'
 
-/** Fields that belong to the protocol: a handler neither sees nor sets them. */
+/** Fields that belong to the protocol: a handler cannot set them. */
 const RESERVED = /^(?::|grpc-|content-type$|te$)/
 const NAME = /^[0-9a-z_.-]+$/
 const TEXT = /^[\x20-\x7e]*$/
@@ -18,26 +18,6 @@ export class RequestMetadata {
     const fields = this.#fields
     for (let at = 0; at < fields.length; at += 2) if (fields[at] === name) return fields[at + 1]
     return undefined
-  }
-
-  getAll(name: string): readonly string[] {
-    return this.#fields.filter((_, at) => at % 2 === 1 && this.#fields[at - 1] === name)
-  }
-
-  /** Decodes the first value of a `-bin` field, whose values may be comma-separated. */
-  getBytes(name: string): Uint8Array | undefined {
-    const value = this.get(name)?.split(',', 1)[0]
-    return value === undefined ? undefined : Buffer.from(value, 'base64')
-  }
-
-  /** Lists all fields except the protocol's own. */
-  entries(): readonly (readonly [string, string])[] {
-    const entries: [string, string][] = []
-    for (let at = 0; at < this.#fields.length; at += 2) {
-      const name = this.#fields[at] as string
-      if (!RESERVED.test(name)) entries.push([name, this.#fields[at + 1] as string])
-    }
-    return entries
   }
 }
 

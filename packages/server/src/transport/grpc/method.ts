@@ -1,5 +1,5 @@
 import type { Remote } from '../http2/stream.js'
-import type { MetadataEntry, RequestMetadata } from './metadata.js'
+import type { RequestMetadata } from './metadata.js'
 import type { GrpcError } from './status.js'
 
 export interface ServerCall {
@@ -18,10 +18,6 @@ export interface ServerCall {
    * happened. Any other end of the call does not trigger it.
    */
   onCancelled(callback: (reason: GrpcError) => void): void
-  /** Sends the response headers now, with these fields. Call it once, before any message. Throws TypeError on bad fields. */
-  sendMetadata(entries: readonly MetadataEntry[]): void
-  /** Sets the fields to send with the final status. Throws TypeError on bad fields. */
-  setTrailers(entries: readonly MetadataEntry[]): void
 }
 
 export interface StreamingCall extends ServerCall {

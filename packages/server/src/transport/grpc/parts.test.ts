@@ -101,11 +101,9 @@ describe('message queue', () => {
 })
 
 describe('metadata', () => {
-  it("reads metadata by name, and omits the protocol's own fields from the list", () => {
-    const metadata = new RequestMetadata([':path', '/', 'a', '1', 'te', 'trailers', 'a', '2', 'b-bin', 'AP8,AQ'])
-    expect([metadata.get('a'), metadata.getAll('a'), metadata.get('x')]).toEqual(['1', ['1', '2'], undefined])
-    expect(metadata.getBytes('b-bin')).toEqual(Buffer.from([0, 255]))
-    expect(metadata.entries().map(([name]) => name)).toEqual(['a', 'a', 'b-bin'])
+  it("reads a field's first value by its name", () => {
+    const metadata = new RequestMetadata([':path', '/', 'a', '1', 'te', 'trailers', 'a', '2'])
+    expect({ repeated: metadata.get('a'), absent: metadata.get('x') }).toEqual({ repeated: '1', absent: undefined })
   })
   it.each([
     [[['Upper', 'x']]],
