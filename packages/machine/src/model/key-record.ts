@@ -18,16 +18,13 @@ export interface KeyEntry extends KeyRecord {
   readonly key: ByteString
 }
 
-/** An alias of {@link KeyRecord}. The value belongs to the store: copy it before it reaches a user. */
-export type KeyValueRecord = KeyRecord
-
-/** One change of one key. All watchers share the object, so it must not be modified. */
+/** One change of one key. All watchers share the object, so it must not be modified. Copy a value before it reaches a user. */
 export interface StoreEvent {
   readonly type: 'put' | 'delete'
   readonly key: Uint8Array
   /** The new version, or null for a deletion. */
-  readonly record: KeyValueRecord | null
+  readonly record: KeyRecord | null
   /** The previous version. Null if the key did not exist, or the version was not requested or is compacted. */
-  readonly previous: KeyValueRecord | null
+  readonly previous: KeyRecord | null
   readonly revision: number
 }

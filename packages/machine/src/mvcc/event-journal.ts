@@ -1,7 +1,7 @@
 /** Records the changes of a write batch for watchers. */
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
 import type { Bounds } from '../model/key-range.js'
-import type { KeyRecord, KeyValueRecord, StoreEvent } from '../model/key-record.js'
+import type { KeyRecord, StoreEvent } from '../model/key-record.js'
 import { KeyChanges } from './key-changes.js'
 import { decodeRecord } from './record.js'
 
@@ -61,9 +61,9 @@ interface EventParts {
   readonly holdsPrevious: boolean
 }
 
-type Lazy = () => KeyValueRecord | null
+type Lazy = () => KeyRecord | null
 
-export const shown = ({ createRevision, modRevision, version, lease, value }: KeyRecord): KeyValueRecord => ({
+export const shown = ({ createRevision, modRevision, version, lease, value }: KeyRecord): KeyRecord => ({
   createRevision,
   modRevision,
   version,

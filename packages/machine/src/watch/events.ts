@@ -1,6 +1,6 @@
 import { Fifo } from '@balsa/util/internal'
 import { STEP_BYTES, type VersionReader } from '../mvcc/reader.js'
-import type { KeyValueRecord, StoreEvent } from '../model/key-record.js'
+import type { KeyRecord, StoreEvent } from '../model/key-record.js'
 import { walkHistory } from '../mvcc/history.js'
 import type { HistoryBlock } from '../mvcc/history-block.js'
 import { SharedEvent, shown } from '../mvcc/event-journal.js'
@@ -98,7 +98,7 @@ export class EventReader {
     const written = this.#reader.writtenBy(found)
     // Copy the value, so that a small one does not keep a whole block in memory.
     const record = written === undefined ? undefined : { ...written, value: written.value.slice() }
-    const before = (): KeyValueRecord | null => {
+    const before = (): KeyRecord | null => {
       // Versions before the compacted revision may not be swept yet. Treat them as gone, so that all members agree.
       const previous = revision <= this.#compactedRevision() ? undefined : this.#reader.at(name, revision - 1)
       return previous === undefined ? null : shown(previous)

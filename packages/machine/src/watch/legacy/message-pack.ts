@@ -3,7 +3,7 @@
  * cannot start with the marker. A watch delivers a pack as one event for each message, all at the put's revision.
  */
 import { keyToString } from '../../backend/byte-string.js'
-import type { KeyValueRecord, StoreEvent } from '../../model/key-record.js'
+import type { KeyRecord, StoreEvent } from '../../model/key-record.js'
 import { CHANNELS_ROOT } from '../../model/own-keys.js'
 
 const MARKER = new TextEncoder().encode('\0messages')
@@ -19,7 +19,7 @@ export function unpackEvent(event: StoreEvent, withPrevious: boolean): StoreEven
   for (let start = MARKER.length + 1; start <= pack.length;) {
     const found = pack.indexOf(LINE_BREAK, start)
     const end = found === -1 ? pack.length : found
-    const message: KeyValueRecord = { createRevision, modRevision, version, lease, value: pack.subarray(start, end) }
+    const message: KeyRecord = { createRevision, modRevision, version, lease, value: pack.subarray(start, end) }
     events.push({ type: 'put', key, record: message, previous, revision })
     if (withPrevious) previous = message
     start = end + 1
