@@ -93,7 +93,7 @@ export interface StoreBackend {
   readonly isEtcd?: boolean
   /** The cluster version, if known. Calls use it to avoid sending commands that need a higher version. */
   readonly clusterVersion?: number | undefined
-  /** True if the cluster checks the order of a session's writes. Absent for etcd, which has no sessions. */
+  /** True if the cluster checks the order and the dependencies of a session's writes. Absent for etcd, which has no sessions. */
   readonly checksOrder?: boolean
   /** True if the gets of one event-loop iteration should be sent as one `gets` query. The receiver owns the values of its response. */
   readonly batchesGets?: boolean
