@@ -11,7 +11,7 @@ import {
 } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { storeConformance } from '../conformance/key-value-store.js'
-import { type EmbeddedReplica, EmbeddedStore } from './embedded-store.js'
+import { type EmbeddedReplica, EmbeddedStore } from './embedded-store.test-support.js'
 import type { KvAnswer, KvQuery } from '../../../machine/src/model/kv-queries.js'
 import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
 import { MAX_CLUSTER_VERSION } from '../../../machine/src/model/cluster-version.js'

@@ -1,6 +1,6 @@
 import { type AppliedCommand, asIndex, asTerm, BalsaError, type ErrorCode, ManualClock, SeededRandom } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
-import { type EmbeddedReplica, EmbeddedStore, type EmbeddedStoreOptions } from './embedded-store.js'
+import { type EmbeddedReplica, EmbeddedStore, type EmbeddedStoreOptions } from './embedded-store.test-support.js'
 import type { KvAnswer, KvQuery } from '../../../machine/src/model/kv-queries.js'
 import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
 import { MAX_CLUSTER_VERSION } from '../../../machine/src/model/cluster-version.js'

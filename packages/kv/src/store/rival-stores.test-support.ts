@@ -3,7 +3,7 @@ import { invariant } from '@balsa/util/internal'
 import { KvStateMachine } from '../../../machine/src/machine/kv-state-machine.js'
 import { MAX_CLUSTER_VERSION } from '../../../machine/src/model/cluster-version.js'
 import { encodeCommand } from '../../../machine/src/model/command.js'
-import { EmbeddedStore } from './embedded-store.js'
+import { EmbeddedStore } from './embedded-store.test-support.js'
 
 export const ROUND_TRIP_MS = 10
 

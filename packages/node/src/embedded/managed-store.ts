@@ -18,7 +18,7 @@ import { backupRequest, membershipCalls } from './membership-calls.js'
 import type { OpenStoreOptions } from './store-options.js'
 
 /** The member behind a store, on this thread or another. */
-export interface MemberHandle extends Required<Omit<LocalMember, 'checksOrder'>> {
+export interface MemberHandle extends Required<LocalMember> {
   /** Default: the member's only opening. */
   readonly incarnation?: Incarnation
   /** Set for a single node on disk. */

@@ -3,10 +3,10 @@
  * partitioned.
  */
 import type { Held } from '@balsa/kv'
-import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv/internal'
 import { KvStateMachine, Upkeep } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
+import { type EmbeddedReplica, EmbeddedStore } from '../../../kv/src/store/embedded-store.test-support.js'
 import type { AnyReplica, Life, Service } from '../world/sim-member.js'
 import { disturb, openWorld, passTime } from './world.test-support.js'
 

@@ -1,8 +1,8 @@
 /** Tests a range deletion that takes each member many election timeouts to apply. */
-import { type EmbeddedReplica, EmbeddedStore } from '@balsa/kv/internal'
 import { KvStateMachine } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
+import { type EmbeddedReplica, EmbeddedStore } from '../../../kv/src/store/embedded-store.test-support.js'
 import type { AnyReplica, Life, Service } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 import { openWorld, passTime } from './world.test-support.js'

@@ -6,7 +6,7 @@ import { KvStateMachine } from '../../../../machine/src/machine/kv-state-machine
 import { MAX_CLUSTER_VERSION } from '../../../../machine/src/model/cluster-version.js'
 import { type Command, decodeCommand, encodeCommand } from '../../../../machine/src/model/command.js'
 import type { CommandResult } from '../../../../machine/src/model/result.js'
-import { EmbeddedStore } from '../../store/embedded-store.js'
+import { EmbeddedStore } from '../../store/embedded-store.test-support.js'
 
 /** The outcome of a proposal: applied after this many ms, refused, applied with its response lost, or dropped. */
 type Route = number | 'refused' | 'unknown' | 'lost'

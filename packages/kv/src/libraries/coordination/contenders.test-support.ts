@@ -11,7 +11,7 @@ import {
 } from '@balsa/raft'
 import { toKeyRange } from '../../api/calls/selection.js'
 import { type Command, encodeCommand } from '../../../../machine/src/model/command.js'
-import { type EmbeddedReplica, EmbeddedStore } from '../../store/embedded-store.js'
+import { type EmbeddedReplica, EmbeddedStore } from '../../store/embedded-store.test-support.js'
 import type { KvAnswer, KvQuery } from '../../../../machine/src/model/kv-queries.js'
 import { KvStateMachine } from '../../../../machine/src/machine/kv-state-machine.js'
 import type { KeyValueStore } from '../../api/key-value-store.js'

@@ -1,0 +1,26 @@
+import { DEFAULT_TXN_OPERATIONS } from '@balsa/machine/internal'
+import { DirectChannel, type EmbeddedReplica } from './embedded-store.js'
+import { LocalBackend } from './local-backend.js'
+import { SessionStore, type SessionStoreOptions } from './session-store.js'
+
+export type { EmbeddedReplica }
+
+export interface EmbeddedStoreOptions extends Omit<SessionStoreOptions, 'attemptTimeoutMs'> {
+  /** Called once by `close`, after the session was closed: for example to close the replica. */
+  readonly onClose?: () => Promise<void>
+}
+
+/** For a state machine that is kept at cluster version 1, which lacks what etcd lacks. */
+class UnorderedBackend extends LocalBackend {
+  override readonly checksOrder = false
+}
+
+/** A store on a bare replica. If that has no `clusterVersion`, the store assumes that it cannot check the order of writes. */
+export class EmbeddedStore extends SessionStore {
+  constructor(replica: EmbeddedReplica, options: EmbeddedStoreOptions) {
+    const { onClose = async () => undefined } = options
+    const Backend = replica.clusterVersion === undefined ? UnorderedBackend : LocalBackend
+    const backend = new Backend({ connect: () => new DirectChannel(replica, options.clock), close: onClose }, options)
+    super(backend, { maxTxnOperations: DEFAULT_TXN_OPERATIONS, ...options })
+  }
+}
