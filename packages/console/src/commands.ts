@@ -30,10 +30,6 @@ export class Commands {
     return this.#withBytes(['get', '--prefix', '--keys-only', '--limit', '100'], [prefix])
   }
 
-  count(prefix: Uint8Array): string {
-    return this.#withBytes(['get', '--prefix', '--count'], [prefix])
-  }
-
   /** Reads the key at `revision`, or its current value if that is 0. */
   get(key: Uint8Array, revision = 0): string {
     return this.#withBytes(['get', ...(revision === 0 ? [] : ['--rev', String(revision)])], [key])

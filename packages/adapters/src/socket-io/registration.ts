@@ -26,10 +26,6 @@ export class Registration {
     this.#ttlMs = toTtlMs(ttlMs)
   }
 
-  get lease(): bigint | null {
-    return this.#lease
-  }
-
   /** Renews the lease, or registers if there is none. Concurrent calls share one attempt. */
   renew(): Promise<void> {
     this.#renewing ??= this.#renew().finally(() => (this.#renewing = null))

@@ -150,12 +150,6 @@ export class DurableLog {
     return this.#entries.get(index) ?? (index === this.baseIndex ? this.baseTerm : null)
   }
 
-  /** Drops the entries with an index below `below`, but only once 4096 entries are held. */
-  trim(below: number): void {
-    if (this.#entries.size < 4096) return
-    for (const index of this.#entries.keys()) if (index < below) this.#entries.delete(index)
-  }
-
   /** Summarizes the log for failure messages. */
   describe(): string {
     return `term ${this.hardState.term} vote ${this.hardState.votedFor ?? '-'} last ${this.lastIndex} snapshot ${this.snapshotIndex}`

@@ -26,7 +26,6 @@ import { TransferQuiet } from './transfer-quiet.js'
 export interface Invariants {
   readonly ledger: Ledger
   readonly elections: ElectionSafety
-  readonly machines: StateMachineSafety
   readonly configurations: ConfigurationRules
   readonly all: readonly Observer[]
 }
@@ -34,7 +33,6 @@ export interface Invariants {
 export function invariantsOf(bounds: MemoryBounds): Invariants {
   const ledger = new Ledger()
   const elections = new ElectionSafety()
-  const machines = new StateMachineSafety(ledger)
   const configurations = new ConfigurationRules(ledger)
   const all: readonly Observer[] = [
     elections,
@@ -48,7 +46,7 @@ export function invariantsOf(bounds: MemoryBounds): Invariants {
     new DurablePromises(),
     new DurableRepair(ledger),
     new DurableStart(ledger),
-    machines,
+    new StateMachineSafety(ledger),
     new SnapshotReplay(),
     new IndexOrder(),
     new CompactionCovered(),
@@ -59,5 +57,5 @@ export function invariantsOf(bounds: MemoryBounds): Invariants {
     new TransferQuiet(),
     new BoundedMemory(bounds),
   ]
-  return { ledger, elections, machines, configurations, all }
+  return { ledger, elections, configurations, all }
 }

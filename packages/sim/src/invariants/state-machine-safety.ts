@@ -17,15 +17,6 @@ export class StateMachineSafety implements Observer {
     this.#ledger = ledger
   }
 
-  get size(): number {
-    return this.#fingerprints.size
-  }
-
-  /** Returns the state's fingerprint after the command at `index`, once some member has applied it. */
-  fingerprintAt(index: number): string | undefined {
-    return this.#fingerprints.get(index)
-  }
-
   applied(life: Life, command: AppliedCommand, fingerprint: string): void {
     const { world, id } = life.member
     const { index, term } = command
