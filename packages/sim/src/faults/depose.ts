@@ -1,5 +1,4 @@
-import type { SimMember } from '../world/sim-member.js'
-import { type Arena, leaderOf, running } from './fault.js'
+import { type Arena, leaderOf, requestTransfer, running } from './fault.js'
 import { change } from './membership.js'
 import { takeSnapshot } from './process-faults.js'
 
@@ -36,7 +35,7 @@ export function depose(arena: Arena): void {
     for (const { cuts } of links) cuts.delete(name)
     if (old.life === life) world.resume(old)
     world.trace.add(world.nowMs, old.id, 'end depose')
-    if (random.bool(0.3)) arena.later(random.next() * plan.core.electionTimeoutMs, () => giveBack(arena, old.id))
+    if (random.bool(0.3)) arena.later(random.next() * plan.core.electionTimeoutMs, () => requestTransfer(arena, old.id))
   }
   const watch = (times: number): void => {
     const next = running(arena).find((member) => member !== old && member.life?.core?.role === 'leader' && member.life.core.term > term)
@@ -57,11 +56,4 @@ export function depose(arena: Arena): void {
     })
   }
   watch(MAX_POLLS)
-}
-
-function giveBack(arena: Arena, target: SimMember['id']): void {
-  arena.world.scheduler.unsettled = true
-  leaderOf(arena)
-    ?.life?.replica?.transferLeadership(target, { timeoutMs: 5000 })
-    .catch(() => undefined)
 }

@@ -66,3 +66,10 @@ export function acrossGroups(left: readonly number[], right: readonly number[]):
     ]),
   )
 }
+
+export function requestTransfer(arena: Arena, target: SimMember['id']): void {
+  arena.world.scheduler.unsettled = true
+  leaderOf(arena)
+    ?.life?.replica?.transferLeadership(target, { timeoutMs: 5000 })
+    .catch(() => undefined)
+}

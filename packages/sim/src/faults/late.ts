@@ -2,7 +2,7 @@ import type { MessageType } from '@balsa/raft'
 import type { MessageFilter } from '../network/sim-network.js'
 import type { SimMember } from '../world/sim-member.js'
 import { memberOf } from '../world/world.js'
-import { type Arena, type Fault, leaderOf, running } from './fault.js'
+import { type Arena, type Fault, leaderOf, requestTransfer, running } from './fault.js'
 
 /** Faults that delay a message or a disk operation until its receiver has changed role. */
 
@@ -21,13 +21,6 @@ function cutOff(arena: Arena, victim: SimMember, reason: string): () => void {
   return () => {
     for (const { cuts } of links) cuts.delete(reason)
   }
-}
-
-function requestTransfer(arena: Arena, target: SimMember['id']): void {
-  arena.world.scheduler.unsettled = true
-  leaderOf(arena)
-    ?.life?.replica?.transferLeadership(target, { timeoutMs: 5000 })
-    .catch(() => undefined)
 }
 
 /** Delays a TimeoutNow and drops the leader's other messages to the target, so that the target may already be campaigning on arrival. */
