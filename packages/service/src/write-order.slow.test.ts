@@ -4,8 +4,8 @@ import { ServiceCluster } from './service-cluster.test-support.js'
 const WRITES = 200
 
 describe.each([
-  ['the newest release', [8, 8, 8]],
-  ['a mixed deploy', [8, 7, 7]],
+  ['the newest release', [9, 9, 9]],
+  ['a mixed deploy', [9, 8, 8]],
 ])('write order across a leader failure with %s', (_, versions) => {
   it.each(['embedded', 'connected'] as const)('applies the writes of one %s store in call order', async (kind) => {
     const cluster = await ServiceCluster.start(versions)

@@ -3,10 +3,11 @@
  * partitioned.
  */
 import type { Held } from '@balsa/kv'
-import { KvStateMachine, Upkeep } from '@balsa/machine/internal'
+import { KvStateMachine, MAX_CLUSTER_VERSION, Upkeep } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { type EmbeddedReplica, EmbeddedStore } from '../../../kv/src/store/embedded-store.test-support.js'
+import { epochCommand } from '../transfers/machines.js'
 import type { AnyReplica, Life, Service } from '../world/sim-member.js'
 import { disturb, openWorld, passTime } from './world.test-support.js'
 
@@ -27,6 +28,7 @@ class Contender implements Service {
   readonly life: Life
   readonly #random: SeededRandom
   readonly #tally: Tally
+  readonly replicaOptions = { firstCommand: ({ index }: { readonly index: number }) => epochCommand(index, MAX_CLUSTER_VERSION) }
   held: Held | null = null
 
   constructor(life: Life, random: SeededRandom, tally: Tally) {
