@@ -106,7 +106,10 @@ export async function balsaSide(loadBalsa) {
   }
 }
 
-/** Applies DIFFERENCES.saveAlone: connect-redis goes back to the date that was read, and deletes the session if that has passed. */
+/**
+ * Applies DIFFERENCES.saveAlone: connect-redis goes back to the date that was read, and deletes the session if that has passed. Also applies
+ * DIFFERENCES.outlasted: it does the same with the date of a request that has ended long ago, although later ones have renewed the session.
+ */
 function keepingExpiry(sessions) {
   const [set, createSession, readDates] = [sessions.set.bind(sessions), sessions.createSession.bind(sessions), new WeakSet()]
   return Object.assign(sessions, {
@@ -116,7 +119,8 @@ function keepingExpiry(sessions) {
       return session
     },
     set(id, session, done) {
-      if (!readDates.has(session.cookie.expires)) return set(id, session, done)
+      const isOutlasted = session.req !== undefined && sessions.getTTL(session) <= 0
+      if (!readDates.has(session.cookie.expires) && !isOutlasted) return set(id, session, done)
       const values = [JSON.stringify(session), String(sessions.getTTL(session))]
       return sessions.client.sendCommand(['EVAL', SET_KEEPING_TTL, '1', `sess:${id}`, ...values]).then(() => done(null), done)
     },
