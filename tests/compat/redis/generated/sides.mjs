@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { root } from '../../../../scripts/processes.mjs'
 import { succeed } from '../../checks.mjs'
 import { iterations, StoreCalls } from './http.mjs'
@@ -127,29 +128,36 @@ function keepingExpiry(sessions) {
   })
 }
 
+const dataOf = (session) => JSON.parse(JSON.stringify(session), (name, value) => (/^(original)?expires$/i.test(name) ? undefined : value))
+
 /**
- * Applies DIFFERENCES.staysEnded: a session that was read or stored before is stored only while its key exists. Its save
- * fails otherwise, unless the session was destroyed.
+ * Applies DIFFERENCES.staysEnded: a session that was read or stored before is stored only while its key exists. The save of a
+ * change fails otherwise, unless the session was destroyed while it was stored.
  */
 function stayingEnded(sessions, { destroyedIds, refusals }) {
   const destroy = sessions.destroy.bind(sessions)
-  const [get, set, storedIds] = [sessions.get.bind(sessions), sessions.set.bind(sessions), new WeakMap()]
+  const [get, set, storedAs] = [sessions.get.bind(sessions), sessions.set.bind(sessions), new WeakMap()]
   // The libraries copy this property into their session. JSON leaves it out.
-  const marked = (session, id) => session && Object.assign(session, { readAs: { id, toJSON: () => undefined } })
+  const marked = (session, id) => session && Object.assign(session, { readAs: { id, data: dataOf(session), toJSON: () => undefined } })
   return Object.assign(sessions, {
     get: (id, done) => (done ? get(id, (error, session) => done(error, marked(session, id))) : get(id)),
     destroy(id, done) {
-      destroyedIds.add(id)
+      void sessions.client.exists(`sess:${id}`).then((count) => count === 1 && destroyedIds.add(id))
       return destroy(id, done)
     },
     set(id, session, done) {
-      const hasBeenStored = session.readAs?.id === id || storedIds.get(session) === id
-      storedIds.set(session, id)
-      if (!hasBeenStored) return set(id, session, done)
+      const before = storedAs.get(session) ?? session.readAs
+      const hasBeenStored = before?.id === id || (destroyedIds.has(id) && session.isPersisted?.() !== false)
+      const isUnchanged = isDeepStrictEqual(before?.data, dataOf(session))
+      storedAs.set(session, { id, data: dataOf(session) })
+      // In Fastify, the save of an expired cookie is a delete on both sides.
+      const isDelete = session.req === undefined && sessions.getTTL(session) <= 0
+      if (!hasBeenStored || isDelete) return set(id, session, done)
       // Write at once, because the session may change later. Take the write back if the key was missing.
       const checked = [sessions.client.exists(`sess:${id}`), new Promise((resolve) => set(id, session, resolve))]
       const refuse = () => {
-        if (destroyedIds.has(id)) return done(null)
+        if (destroyedIds.has(id) || isUnchanged) return done(null)
+        storedAs.set(session, { id })
         refusals.push(id)
         return done(new Error('the session has ended'))
       }
