@@ -152,7 +152,7 @@ function stayingEnded(sessions, { destroyedIds, refusals }) {
       storedAs.set(session, { id, data: dataOf(session) })
       // In Fastify, the save of an expired cookie is a delete on both sides.
       const isDelete = session.req === undefined && sessions.getTTL(session) <= 0
-      if (!hasBeenStored || isDelete) return set(id, session, done)
+      if (!hasBeenStored || isDelete || done === undefined) return set(id, session, done)
       // Write at once, because the session may change later. Take the write back if the key was missing.
       const checked = [sessions.client.exists(`sess:${id}`), new Promise((resolve) => set(id, session, resolve))]
       const refuse = () => {
