@@ -13,7 +13,7 @@ describe('sessions', () => {
     const client = cluster.client()
     await cluster.settle(client.get('k'))
     expect(stats(cluster).sessions).toBe(0)
-    await cluster.settle(Promise.all([client.put('a', '1'), client.put('b', '2')]))
+    await cluster.settle(Promise.all([client.put('a', '1'), client.put('b', '2'), client.put('c', '3')]))
     expect(kinds(cluster)).toEqual(['get', 'openSession', 'put', 'batch'])
   })
 

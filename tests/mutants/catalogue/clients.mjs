@@ -71,7 +71,7 @@ export const clients = [
   {
     key: 'G6',
     title: 'a client reports a timeout as a failure',
-    patches: [['kv/api/calls/call', 'const unknown = this.#isWrite && this.#undecided > 0;', 'const unknown = false;']],
+    patches: [['kv/api/calls/call', 'this.carrier?.withdraw(this) === true', 'this.carrier?.withdraw(this) === null']],
     swarm: ['sessions', 'deposed', 'churn', 'elections', 'default', 'network'],
   },
   {

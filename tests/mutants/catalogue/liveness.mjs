@@ -26,8 +26,8 @@ export const liveness = [
     patches: [
       [
         'kv/api/calls/call',
-        'const unknown = this.#isWrite && this.#undecided > 0;',
-        'const unknown = this.#isWrite && this.#undecided > 0;\nif (unknown) return this.#settle(() => undefined, true);',
+        'const unknown = this.carrier?.withdraw(this) === true;',
+        'const unknown = this.carrier?.withdraw(this) === true;\nif (unknown) return this.#owner.finished(this, false);',
       ],
     ],
     swarm: ['elections'],

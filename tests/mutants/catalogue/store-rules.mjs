@@ -11,19 +11,19 @@ export const storeRules = [
   {
     key: 'O2',
     title: 'writes return from an expired session in the order of their refusals',
-    patches: [['kv/api/calls/write-queue', 'this.#needsSorting = true;', '']],
-    tests: ['packages/kv/src/api/calls/write-queue.slow.test.ts'],
+    patches: [['kv/api/calls/write-stream', 'this.#needsSorting = true;', '']],
+    tests: ['packages/kv/src/api/calls/write-stream.slow.test.ts'],
   },
   {
     key: 'WB1',
     title: 'a batch takes writes beyond its limits',
-    patches: [['kv/api/calls/write-batcher', 'this.#open?.accepts(bytes, session, sequence) !== true', 'false']],
+    patches: [['kv/api/calls/batch', 'this.#writes.length < MAX_BATCH_WRITES &&', '']],
     tests: ['packages/service/src/write-batches.slow.test.ts'],
   },
   {
     key: 'WB2',
     title: 'a write that gives up reports no effect, although the rest of its batch is in flight',
-    patches: [['kv/api/calls/write-batcher', 'this.pending === 0 && this.#sent.cancel()', 'this.pending > 0 || this.#sent.cancel()']],
+    patches: [['kv/api/calls/batch', 'return this.mayTakeEffect;', 'return this.isInDoubt;']],
     swarm: ['store'],
   },
   {
@@ -138,7 +138,7 @@ export const storeRules = [
   {
     key: 'Q3',
     title: 'the first write after a freeze is sent in a session that may have expired',
-    patches: [['kv/api/calls/session-keeper', 'nowMs - session.renewedMs <= DOUBTFUL_AFTER * session.ttlMs', 'true']],
+    patches: [['kv/api/calls/session-keeper', 'this.now() - session.renewedMs <= DOUBTFUL_AFTER * session.ttlMs', 'true']],
     tests: ['packages/service/src/frozen-client.test.ts'],
   },
 ]

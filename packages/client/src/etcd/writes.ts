@@ -26,17 +26,11 @@ const MS_PER_S = 1000
 type Of<Type extends Command['type']> = Extract<Command, { readonly type: Type }>
 type TxnResult = Extract<CommandResult, { readonly type: 'txn' }>
 
-/** Executes a store command over the etcd API. etcd has no sessions, so session commands succeed locally. */
+/** Executes a store command over the etcd API. */
 export function write(send: Send, command: Command): Promise<CommandResult> {
   // Reject commands from later cluster versions. Otherwise a put would silently lose its TTL.
   if (requiredVersion(command) > 1) return Promise.reject(new BalsaError('UNSUPPORTED', `etcd has no such ${command.type} command`))
   switch (command.type) {
-    case 'openSession':
-      return Promise.resolve({ type: 'sessionOpened', session: 1, ttlMs: command.ttlMs })
-    case 'keepAlive':
-      return Promise.resolve({ type: 'sessionAlive' })
-    case 'closeSession':
-      return Promise.resolve({ type: 'sessionClosed' })
     case 'put':
       return put(send, command)
     case 'append':

@@ -10,17 +10,11 @@ export interface EmbeddedStoreOptions extends Omit<SessionStoreOptions, 'attempt
   readonly onClose?: () => Promise<void>
 }
 
-/** For a state machine that is kept at cluster version 1, which lacks what etcd lacks. */
-class UnorderedBackend extends LocalBackend {
-  override readonly checksOrder = false
-}
-
-/** A store on a bare replica. If that has no `clusterVersion`, the store assumes that it cannot check the order of writes. */
+/** A store on a bare replica. */
 export class EmbeddedStore extends SessionStore {
   constructor(replica: EmbeddedReplica, options: EmbeddedStoreOptions) {
     const { onClose = async () => undefined } = options
-    const Backend = replica.clusterVersion === undefined ? UnorderedBackend : LocalBackend
-    const backend = new Backend({ connect: () => new DirectChannel(replica, options.clock), close: onClose }, options)
+    const backend = new LocalBackend({ connect: () => new DirectChannel(replica, options.clock), close: onClose }, options)
     super(backend, { maxTxnOperations: DEFAULT_TXN_OPERATIONS, ...options })
   }
 }

@@ -20,7 +20,7 @@ import { pageOf, rangeQuery } from '../api/calls/ranges.js'
 import { leaseResult, resultOf, valueOf } from '../api/calls/results.js'
 import { toKey, toLease } from '../api/calls/selection.js'
 import { unexpectedResponse } from '../api/calls/transactions.js'
-import type { CallQueue, Reject, Resolve } from '../api/calls/call-queue.js'
+import type { CallQueue } from '../api/calls/call-queue.js'
 
 interface WriteHooks extends Pick<Mirrors, 'afterWrite'> {
   /** Serves the gets that were made before a write. */
@@ -40,10 +40,10 @@ export class StoreRequests {
   }
 
   readonly get = (key: BytesLike, options: GetOptions = {}): Promise<KeyValue | null> => {
-    return this.#calls.run('get', options, false, (resolve, reject) => {
+    return this.#calls.run('get', options, () => {
       const keyBytes = toKey(key)
       const request: StoreRequest = { type: 'get', key: keyBytes, ...this.#calls.readMode(options) }
-      return { work: { request, bytes: keyBytes.length }, answered: mapped(resolve, reject, (answer) => valueOf(answer, keyBytes)) }
+      return { request, bytes: keyBytes.length, convert: (answer) => valueOf(answer, keyBytes) }
     })
   }
 
@@ -64,60 +64,46 @@ export class StoreRequests {
     query: () => ClientQuery,
     map: (answer: ClientQueryAnswer, ageMs: number | null) => Result,
   ): Promise<Result> {
-    return this.#calls.run(call, options, false, (resolve, reject) => {
+    return this.#calls.run(call, options, () => {
       const asked = query()
       const request: StoreRequest = { type: 'query', query: asked, ...this.#calls.readMode(options) }
-      const answered = mapped(resolve, reject, (answer: StoreAnswer) => {
+      const convert = (answer: StoreAnswer): Result => {
         if (answer.type !== 'answer') throw unexpectedResponse(answer.type)
         return map(answer.answer, answer.ageMs)
-      })
-      return { work: { request, bytes: asked.type === 'txn' ? txnBytes(asked.txn) : 0 }, answered }
+      }
+      return { request, bytes: asked.type === 'txn' ? txnBytes(asked.txn) : 0, convert }
     })
   }
 
   write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result> {
     this.#hooks.flushGets()
-    return this.#calls.run(call, options, true, (resolve, reject) => {
+    return this.#calls.run(call, options, () => {
       const command = draft()
       this.requireAllowed(command)
       const startMs = this.#environment.clock.now()
-      const answered = mapped(resolve, reject, (answer) => {
+      const convert = (answer: StoreAnswer): Result | Promise<Result> => {
         const result = resultOf(answer)
         return this.#hooks.afterWrite(map(result), command, result, options, startMs)
-      })
-      return { work: { draft: command, bytes: payloadBytes(command) }, answered }
+      }
+      return { draft: command, bytes: payloadBytes(command), convert }
     })
   }
 
   renewLease(id: bigint, options: CallOptions): Promise<GrantedLease> {
-    return this.#calls.run('keepLeaseAlive', options, false, (resolve, reject) => {
+    return this.#calls.run('keepLeaseAlive', options, () => {
       const command = encodeCommand({ type: 'leaseKeepAlive', stamp: null, lease: toLease(id) })
-      const answered = mapped(resolve, reject, (answer) => leaseResult(resultOf(answer)))
-      return { work: { request: { type: 'write', command }, bytes: 0 }, answered }
+      return { request: { type: 'write', command }, bytes: 0, convert: (answer) => leaseResult(resultOf(answer)) }
     })
   }
 
   ask(request: StoreRequest, options: CallOptions, changes: boolean): Promise<StoreAnswer> {
-    return this.#calls.run(request.type === 'status' ? 'status' : 'admin', options, changes, (resolve) => ({
-      work: { request, bytes: 0 },
-      answered: resolve,
-    }))
+    const name = request.type === 'status' ? 'status' : 'admin'
+    return this.#calls.run(name, options, () => ({ request, bytes: 0, changes, convert: (answer) => answer }))
   }
 
   /** Throws if the state machine would refuse this command regardless of its state. */
   requireAllowed(command: Draft): void {
     const refusal = refusalOf(command, this.#environment.backend.isEtcd === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
     if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
-  }
-}
-
-/** Resolves with `map(answer)`, or rejects if `map` throws. */
-function mapped<Result>(resolve: (result: Result) => void, reject: Reject, map: (answer: StoreAnswer) => Result): Resolve {
-  return (answer) => {
-    try {
-      resolve(map(answer))
-    } catch (error) {
-      reject(error instanceof BalsaError ? error : new BalsaError('INVARIANT', 'cannot decode the response', { cause: error }))
-    }
   }
 }

@@ -1,11 +1,12 @@
 /** Tests a range deletion that takes each member many election timeouts to apply. */
-import { KvStateMachine } from '@balsa/machine/internal'
+import { KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import type { Clock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { type EmbeddedReplica, EmbeddedStore } from '../../../kv/src/store/embedded-store.test-support.js'
 import type { AnyReplica, Life, Service } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 import { openWorld, passTime } from './world.test-support.js'
+import { epochCommand } from '../transfers/machines.js'
 
 const KEYS = 400
 /** The delay per time slice. At one key per slice, the deletion takes 4 s, or ten election timeouts. */
@@ -14,6 +15,7 @@ const TURN_MS = 10
 class SlowMember implements Service {
   readonly machine: KvStateMachine
   readonly fingerprint: () => string
+  readonly replicaOptions = { firstCommand: ({ index }: { readonly index: number }) => epochCommand(index, MAX_CLUSTER_VERSION) }
   readonly #life: Life
   store: EmbeddedStore | null = null
 

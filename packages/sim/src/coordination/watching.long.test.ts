@@ -2,12 +2,13 @@
  * Tests a watch of all keys on every member of a simulated cluster, through crashes, pauses, partitions, leader changes and snapshot
  * transfers.
  */
-import { KvStateMachine, Upkeep } from '@balsa/machine/internal'
+import { KvStateMachine, MAX_CLUSTER_VERSION, Upkeep } from '@balsa/machine/internal'
 import { BalsaError, type SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { type EmbeddedReplica, EmbeddedStore } from '../../../kv/src/store/embedded-store.test-support.js'
 import type { AnyReplica, Life, Service } from '../world/sim-member.js'
 import { disturb, openWorld, passTime } from './world.test-support.js'
+import { epochCommand } from '../transfers/machines.js'
 
 const DISTURBED_MS = 20_000
 const QUIET_MS = 12_000
@@ -27,6 +28,7 @@ const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 class WatchingMember implements Service {
   readonly machine: KvStateMachine
   readonly fingerprint: () => string
+  readonly replicaOptions = { firstCommand: ({ index }: { readonly index: number }) => epochCommand(index, MAX_CLUSTER_VERSION) }
   readonly #life: Life
   readonly #random: SeededRandom
   readonly #seen: Seen

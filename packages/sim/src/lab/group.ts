@@ -17,6 +17,7 @@ import { LabFailure } from './virtual-time.js'
 
 /** The service that runs on top of Raft in one incarnation of a server. */
 export interface Service<Result, Query, Answer> {
+  readonly replicaOptions?: { readonly firstCommand: (entry: { readonly index: number }) => Uint8Array | null }
   readonly machine: StateMachine<Result, Query, Answer>
   /** Creates the handler for client requests. It never receives Raft messages. */
   readonly clientServer?: (replica: Replica<Result, Query, Answer>) => RpcServer
@@ -111,6 +112,7 @@ export class Group<Result, Query, Answer> {
       core: this.#options.core,
       snapshots: this.#options.snapshots,
       limits: this.#options.limits,
+      ...service.replicaOptions,
     })
     void server.replica.closed.then((error) => {
       if (error !== null && server.life === life) this.failure ??= error

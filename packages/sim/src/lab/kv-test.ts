@@ -1,10 +1,11 @@
 import { SessionStore } from '@balsa/kv/internal'
-import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine } from '@balsa/machine/internal'
+import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/machine/internal'
 import type { VersionedInput, VersionedOutput } from '../checker/index.js'
 import { ClassicClerk, VersionedClerk } from './clerk.js'
 import type { DigestInput, DigestOutput } from './digest-register.js'
 import { FIRST_CLIENT, Group, type GroupServer } from './group.js'
 import { History } from './history.js'
+import { epochCommand } from '../transfers/machines.js'
 import { kvServer } from './kv-server.js'
 import { LabBackend } from './lab-backend.js'
 import type { LabLink } from './network.js'
@@ -44,7 +45,11 @@ export class KvTest {
       service: () => {
         // Keep no history, because the course limits a snapshot of one key to a few hundred bytes, however often it was written.
         const machine = new KvStateMachine({ maxHistoryRevisions: 0 })
-        return { machine, clientServer: (replica) => kvServer({ replica, machine, clock: lab.clock, random: lab.random }) }
+        return {
+          machine,
+          replicaOptions: { firstCommand: ({ index }) => (machine.clusterVersion > 1 ? null : epochCommand(index, MAX_CLUSTER_VERSION)) },
+          clientServer: (replica) => kvServer({ replica, machine, clock: lab.clock, random: lab.random }),
+        }
       },
     })
   }

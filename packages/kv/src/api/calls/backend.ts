@@ -89,12 +89,10 @@ export type ImmediateReader = (query: ImmediateQuery) => KvAnswer | null
 
 /** The transport of a store's requests: a cluster over the network, or a replica in this process. */
 export interface StoreBackend {
-  /** True for etcd's API. It lacks most of Balsa's commands and queries, and flags can raise its size limits. */
+  /** True for etcd's API. It has no sessions, lacks most of Balsa's commands and queries, and flags can raise its size limits. */
   readonly isEtcd?: boolean
   /** The cluster version, if known. Calls use it to avoid sending commands that need a higher version. */
   readonly clusterVersion?: number | undefined
-  /** True if the cluster checks the order and the dependencies of a session's writes. Absent for etcd, which has no sessions. */
-  readonly checksOrder?: boolean
   /** True if the gets of one event-loop iteration should be sent as one `gets` query. The receiver owns the values of its response. */
   readonly batchesGets?: boolean
   /** Present while the member runs on this thread. */

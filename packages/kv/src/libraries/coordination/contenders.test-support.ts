@@ -10,6 +10,7 @@ import {
   type Timer,
 } from '@balsa/raft'
 import { toKeyRange } from '../../api/calls/selection.js'
+import { MAX_CLUSTER_VERSION } from '../../../../machine/src/model/cluster-version.js'
 import { type Command, encodeCommand } from '../../../../machine/src/model/command.js'
 import { type EmbeddedReplica, EmbeddedStore } from '../../store/embedded-store.test-support.js'
 import type { KvAnswer, KvQuery } from '../../../../machine/src/model/kv-queries.js'
@@ -35,6 +36,7 @@ export class OneLog {
 
   constructor(seed = 1) {
     this.random = new SeededRandom(seed)
+    this.apply(encodeCommand({ type: 'epoch', clusterVersion: MAX_CLUSTER_VERSION, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
     const advance = (): void => {
       this.clock.setTimer(ADVANCE_EVERY_MS, advance)
       if (this.fault === null) this.apply(encodeCommand({ type: 'advance' }))

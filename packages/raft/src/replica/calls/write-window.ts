@@ -41,17 +41,17 @@ export class WriteWindow {
     return this.#responses
   }
 
-  /** Records the end of a write, which timed out unless `hasResponse`. */
-  ended({ begunMs, deadlineMs, responsesBefore }: SentWrite, hasResponse: boolean): void {
+  /** Records the end of `writes` that were sent together, and timed out unless `hasResponse`. */
+  ended({ begunMs, deadlineMs, responsesBefore }: SentWrite, hasResponse: boolean, writes = 1): void {
     const elapsedMs = this.#clock.now() - begunMs
     if (hasResponse) {
-      this.#responses += 1
+      this.#responses += writes
       this.#fastestMs = Math.min(this.#fastestMs, elapsedMs)
     }
     // A smaller window shortens only the time spent behind other writes, not the round trip.
     const isSlow = elapsedMs > 2 * this.#fastestMs && elapsedMs > SLOW_FRACTION * deadlineMs
     if (isSlow) this.#resize(((this.#responses - responsesBefore) / elapsedMs) * WINDOW_FRACTION * deadlineMs)
-    else if (hasResponse) this.#resize(this.#writes + 1)
+    else if (hasResponse) this.#resize(this.#writes + writes)
   }
 
   /** Forgets the measurements. Called when no write is pending. */

@@ -1,6 +1,6 @@
 import process from 'node:process'
 import { asIndex, asTerm, BalsaError, ManualClock, SeededRandom } from '@balsa/raft'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { keyFromString, keyToString } from '../../../../machine/src/backend/byte-string.js'
 import { KvStateMachine } from '../../../../machine/src/machine/kv-state-machine.js'
 import { MAX_CLUSTER_VERSION } from '../../../../machine/src/model/cluster-version.js'
@@ -46,7 +46,7 @@ async function setup(seed = 1, strictOrder = false) {
   script.sent.length = 0
   const value = (key = 'k'): string =>
     keyToString(machine.query({ type: 'get', key: keyFromString(key) }).record?.value ?? new Uint8Array(0))
-  return { clock, store, script, value, apply }
+  return { clock, store, script, value, apply, machine }
 }
 
 function valueOf(command: Command): string {
@@ -189,7 +189,56 @@ describe('a batch', () => {
     expect(results.map(({ version }) => version)).toEqual([2, 3, 4, 5])
   })
 
-  it('is taken apart after a refusal, so that a write which gives up is known to have had no effect', async () => {
+  it('is repeated unchanged after a refusal', async () => {
+    const { clock, store, script } = await idleStore()
+    script.route = routes({ 'b+c+d': ['refused', 'refused'] })
+    await clock.settled(putAll(store, 'abcd'))
+    expect(script.sent).toEqual(['a', 'b+c+d', 'b+c+d', 'b+c+d'])
+  })
+
+  it('leaves out a write that gives up before the seal, and keeps one that gives up after it', async () => {
+    const { clock, store, script, value } = await idleStore()
+    script.route = () => 10
+    const [before, after] = [new AbortController(), new AbortController()]
+    const puts = [putAll(store, 'ab'), store.put('k', 'c', { signal: before.signal }), store.put('k', 'd', { signal: after.signal })]
+    const codes = codesOf(puts)
+    before.abort()
+    await clock.advanceAsync(5)
+    after.abort()
+    expect(await clock.settled(codes)).toEqual(['ok', 'ABORTED', 'OUTCOME_UNKNOWN'])
+    expect({ sent: script.sent, stored: value() }).toEqual({ sent: ['a', 'b+d'], stored: 'd' })
+  })
+
+  it('is not sent again once all its callers have given up', async () => {
+    const { clock, store, script } = await idleStore()
+    script.route = (values) => (values === 'a' ? 1 : 'unknown')
+    await clock.settled(codesOf([...'abc'].map((value) => store.put('k', value, { deadlineMs: 100 }))))
+    script.sent.length = 0
+    await clock.advanceAsync(5000)
+    expect(script.sent).toEqual([])
+  })
+
+  it('applies the writes that follow a denied one, once and in order', async () => {
+    const { clock, store, machine } = await idleStore()
+    vi.spyOn(machine.guard, 'refusalOf').mockImplementation((command) => (valueOf(command) === 'c' ? 'PERMISSION_DENIED' : null))
+    const versions = [...'abcde'].map((value) =>
+      store.put('k', value).then(
+        ({ version }) => version,
+        (error: BalsaError) => error.code,
+      ),
+    )
+    expect(await clock.settled(Promise.all(versions))).toEqual([2, 3, 'PERMISSION_DENIED', 4, 5])
+  })
+
+  it('is sent in a new session if its own had expired', async () => {
+    const { clock, store, script } = await idleStore()
+    script.skewMs = 100_000
+    const results = await clock.settled(putAll(store, 'abcd'))
+    expect(results.map(({ version }) => version)).toEqual([2, 3, 4, 5])
+    expect(script.sent).toEqual(['a', 'b+c+d', 'a', 'b+c+d'])
+  })
+
+  it('is split if a write gives up after a refusal, so that it is known to have had no effect', async () => {
     const { clock, store, script, value } = await idleStore()
     script.route = routes({ 'b+c+d': ['refused'] })
     const calls = [putAll(store, 'abc'), store.put('k', 'd', { deadlineMs: 3 })]
