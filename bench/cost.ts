@@ -1,0 +1,90 @@
+/**
+ * npm run bench -- cost [options]
+ *
+ * Counts what one call costs. Unlike a time, a count repeats on a busy machine. Instructions need valgrind.
+ *
+ *   --only LIST    loads as WORK:CALLERS or WORK:CALLERS:3 for three members (put:64)
+ *   --count LIST   any of instructions and bytes
+ *   --top N        also list the N functions that cost the most (0)
+ *   --beside DIR   count another built checkout too. A cell is then: this build / that one = ratio
+ *   --length N     the number of calls, in percent of the usual (100)
+ */
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { root } from '../scripts/processes.mjs'
+import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
+import { type Part, partOf } from './cost/callgrind.ts'
+import { type Counts, totalOf } from './cost/counts.ts'
+import { callsOf, type Load, loadsOf, nameOf } from './cost/loads.ts'
+import { allocationsOf, instructionsOf, type Plan } from './cost/measure.ts'
+import { attribution, cell, header, row } from './cost/report.ts'
+import { scratchDirectory } from './load/rotation.ts'
+
+interface Result {
+  /** One figure for each column. */
+  readonly figures: readonly number[]
+  readonly details: Counts
+}
+
+interface Count {
+  readonly columns: readonly string[]
+  measure(plan: Plan): Promise<Result>
+}
+
+const WARM_UP_FACTOR = 4
+
+const only = (part: Part, counts: Counts) => Object.fromEntries(Object.entries(counts).filter(([name]) => partOf(name) === part))
+
+const COUNTS: Record<string, Count> = {
+  instructions: {
+    columns: ['instructions', 'collector', 'compiler'],
+    async measure(plan) {
+      const counts = await instructionsOf(plan)
+      const details = only('rest', counts)
+      return { figures: [details, only('collector', counts), only('compiler', counts)].map(totalOf), details }
+    },
+  },
+  bytes: {
+    columns: ['allocated bytes'],
+    measure: async (plan) => ({
+      figures: [totalOf(await allocationsOf(plan, 'bytes'))],
+      details: top === 0 ? {} : await allocationsOf(plan, 'allocators'),
+    }),
+  },
+}
+
+const flags = readFlags(import.meta.filename, {
+  only: { type: 'string', default: 'put:64' },
+  count: { type: 'string', default: Object.keys(COUNTS).join() },
+  top: { type: 'string', default: '0' },
+  beside: { type: 'string' },
+  length: { type: 'string', default: '100' },
+})
+const [top, length] = [wholeNumber('top', flags.top), wholeNumber('length', flags.length, 1)]
+const loads = flags.only.split(',').flatMap((name): Load[] => {
+  const found = loadsOf(name)
+  return found.length > 0 ? found : refuse(`--only: ${name} is not a load such as put:64 or etcd-put:1:3`)
+})
+const counts = flags.count.split(',').map((name) => {
+  const count = Object.hasOwn(COUNTS, name) ? COUNTS[name] : undefined
+  return { name, ...(count ?? refuse(`--count takes some of ${Object.keys(COUNTS).join()}`)) }
+})
+const builds = flags.beside === undefined ? [root] : [root, resolve(flags.beside)]
+for (const from of builds) if (!existsSync(join(from, 'packages/balsa/dist/bundle'))) refuse(`${from} is not a built checkout`)
+const scratch = scratchDirectory()
+
+console.log(header(['one call', ...counts.flatMap(({ columns }) => columns)]))
+const attributions: string[] = []
+for (const load of loads) {
+  const cells = [nameOf(load)]
+  const calls = callsOf(load, length)
+  for (const count of counts) {
+    const results: Result[] = []
+    for (const from of builds) results.push(await count.measure({ ...load, from, scratch, calls, warmUpCalls: WARM_UP_FACTOR * calls }))
+    cells.push(...count.columns.map((_, at) => cell(results.map(({ figures }) => figures[at] ?? 0))))
+    const details = results.map((result) => result.details)
+    if (top > 0) attributions.push(attribution(`${nameOf(load)}, ${count.name}`, details, top))
+  }
+  console.log(row(cells))
+}
+for (const text of attributions) console.log(text)

@@ -1,0 +1,47 @@
+/** What the three kinds of deployment have in common. */
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import type * as Balsa from 'balsa'
+import { freePorts, HOST } from '../../tests/support/ports.mjs'
+import type { Load } from './loads.ts'
+
+export interface Setting extends Load {
+  /** The built checkout. */
+  readonly from: string
+  /** An empty directory for the members' data. */
+  readonly directory: string
+  /** Whether all members run in the callers' thread, as virtual time requires. Otherwise they run where they do in production. */
+  readonly isOneThread: boolean
+}
+
+export interface Deployment {
+  /** Makes the call with this number. The numbers count up from 0. */
+  readonly call: (number: number) => Promise<unknown>
+  /** The processes that run the members. */
+  readonly pids: readonly number[]
+}
+
+export const KEYS = 2000
+export const VALUE = 'x'.repeat(256)
+
+/** Visits all of `count` items in a scattered order. */
+export const scattered = (number: number, count = KEYS): number => (number * 7919) % count
+
+/** Returns the items in rotation. */
+export const itemFor = <Item>(items: readonly Item[], number: number): Item => items[number % items.length] as Item
+
+export const requireFrom = (from: string): NodeJS.Require => createRequire(join(from, 'package.json'))
+export const balsaOf = (from: string): typeof Balsa => requireFrom(from)('balsa')
+
+/** Returns a name and a free address for each member. */
+export const pickMembers = async (count: number): Promise<Record<string, string>> =>
+  Object.fromEntries((await freePorts(count)).map((port, at) => [`m${at}`, `${HOST}:${port}`]))
+
+/** Makes the calls from `first` up to `first + count`, with `callers` of them in flight. */
+export async function repeat(call: Deployment['call'], callers: number, count: number, first = 0): Promise<void> {
+  let next = first
+  const loop = async () => {
+    while (next < first + count) await call(next++)
+  }
+  await Promise.all(Array.from({ length: callers }, loop))
+}
