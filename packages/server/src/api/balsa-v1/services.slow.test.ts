@@ -233,10 +233,10 @@ describe('JSON and reflection', () => {
     expect(await (await post('/balsa/v1/status', {})).json()).toMatchObject({ name: 'n1' })
   })
 
-  it('lists the balsa.v1 services through reflection', async () => {
+  it.each(['v1', 'v1alpha'])('lists the balsa.v1 services through reflection %s', async (version) => {
     const method = ServerReflectionService.methods.ServerReflectionInfo
     const stream = clients[0]?.makeBidiStreamRequest(
-      method.path,
+      `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
       (bytes: Uint8Array) => Buffer.from(bytes),
       (bytes: Buffer) => method.response.decode(bytes),
     )
