@@ -9,6 +9,7 @@
  *   --beside DIR   count another built checkout too. A cell is then: this build / that one = ratio
  *   --length N     the number of calls, in percent of the usual (100)
  */
+import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { root } from '../scripts/processes.mjs'
@@ -16,7 +17,7 @@ import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
 import { type Part, partOf } from './cost/callgrind.ts'
 import { type Counts, totalOf } from './cost/counts.ts'
 import { callsOf, type Load, loadsOf, nameOf } from './cost/loads.ts'
-import { allocationsOf, instructionsOf, type Plan } from './cost/measure.ts'
+import { countsOf, instructionsOf, type Plan, systemCallsOf } from './cost/measure.ts'
 import { attribution, cell, header, row } from './cost/report.ts'
 import { scratchDirectory } from './load/rotation.ts'
 
@@ -28,6 +29,8 @@ interface Result {
 
 interface Count {
   readonly columns: readonly string[]
+  /** The program that it needs, which is also the name of Debian's package. */
+  readonly tool?: string
   measure(plan: Plan): Promise<Result>
 }
 
@@ -35,9 +38,12 @@ const WARM_UP_FACTOR = 4
 
 const only = (part: Part, counts: Counts) => Object.fromEntries(Object.entries(counts).filter(([name]) => partOf(name) === part))
 
+const summed = (details: Counts): Result => ({ figures: [totalOf(details)], details })
+
 const COUNTS: Record<string, Count> = {
   instructions: {
     columns: ['instructions', 'collector', 'compiler'],
+    tool: 'valgrind',
     async measure(plan) {
       const counts = await instructionsOf(plan)
       const details = only('rest', counts)
@@ -47,10 +53,17 @@ const COUNTS: Record<string, Count> = {
   bytes: {
     columns: ['allocated bytes'],
     measure: async (plan) => ({
-      figures: [totalOf(await allocationsOf(plan, 'bytes'))],
-      details: top === 0 ? {} : await allocationsOf(plan, 'allocators'),
+      figures: [totalOf(await countsOf(plan, 'bytes'))],
+      details: top === 0 ? {} : await countsOf(plan, 'allocators'),
     }),
   },
+  syscalls: {
+    columns: ['system calls'],
+    tool: 'strace',
+    measure: async (plan) => summed(await systemCallsOf({ ...plan, warmUpCalls: plan.calls })),
+  },
+  wakeups: { columns: ['wake-ups'], measure: async (plan) => summed(await countsOf(plan, 'wakeUps')) },
+  disk: { columns: ['bytes to disk'], measure: async (plan) => ({ figures: [totalOf(await countsOf(plan, 'disk'))], details: {} }) },
 }
 
 const flags = readFlags(import.meta.filename, {
@@ -69,6 +82,9 @@ const counts = flags.count.split(',').map((name) => {
   const count = Object.hasOwn(COUNTS, name) ? COUNTS[name] : undefined
   return { name, ...(count ?? refuse(`--count takes some of ${Object.keys(COUNTS).join()}`)) }
 })
+for (const { name, tool } of counts)
+  if (tool !== undefined && spawnSync(tool, ['--version']).status !== 0)
+    refuse(`${name} need ${tool}: install it, or leave them out with --count`)
 const builds = flags.beside === undefined ? [root] : [root, resolve(flags.beside)]
 for (const from of builds) if (!existsSync(join(from, 'packages/balsa/dist/bundle'))) refuse(`${from} is not a built checkout`)
 const scratch = scratchDirectory()
@@ -83,7 +99,7 @@ for (const load of loads) {
     for (const from of builds) results.push(await count.measure({ ...load, from, scratch, calls, warmUpCalls: WARM_UP_FACTOR * calls }))
     cells.push(...count.columns.map((_, at) => cell(results.map(({ figures }) => figures[at] ?? 0))))
     const details = results.map((result) => result.details)
-    if (top > 0) attributions.push(attribution(`${nameOf(load)}, ${count.name}`, details, top))
+    if (top > 0 && Object.keys(details[0] ?? {}).length > 0) attributions.push(attribution(`${nameOf(load)}, ${count.name}`, details, top))
   }
   console.log(row(cells))
 }

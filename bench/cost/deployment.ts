@@ -1,4 +1,5 @@
 /** What the three kinds of deployment have in common. */
+import { spawn } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import type * as Balsa from 'balsa'
@@ -36,6 +37,16 @@ export const balsaOf = (from: string): typeof Balsa => requireFrom(from)('balsa'
 /** Returns a name and a free address for each member. */
 export const pickMembers = async (count: number): Promise<Record<string, string>> =>
   Object.fromEntries((await freePorts(count)).map((port, at) => [`m${at}`, `${HOST}:${port}`]))
+
+/** Starts Node.js with these arguments, and returns the id of the process. It is killed at exit, and its own end fails the run. */
+export function startProcess(args: readonly string[]): number {
+  const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'inherit'] })
+  process.on('exit', () => child.kill('SIGKILL'))
+  child.on('exit', () => {
+    throw new Error(`${args.join(' ')} has ended`)
+  })
+  return child.pid ?? 0
+}
 
 /** Makes the calls from `first` up to `first + count`, with `callers` of them in flight. */
 export async function repeat(call: Deployment['call'], callers: number, count: number, first = 0): Promise<void> {

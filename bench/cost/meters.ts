@@ -1,11 +1,14 @@
 /** The ways to count a run's calls, in its own process. Each returns totals for all calls. */
 import { execFileSync } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
 import type { HeapProfiler } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
+import { getPriority } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { add, type Counts, functionName } from './counts.ts'
 
-type Meter = (work: () => Promise<void>) => Promise<Counts>
+/** `pids` are the processes that run the members. */
+type Meter = (work: () => Promise<void>, pids: readonly number[]) => Promise<Counts>
 
 const SAMPLE_BYTES = 4096
 
@@ -42,4 +45,46 @@ const allocators: Meter = async (work) => {
   return counts
 }
 
-export const METERS = { instructions, bytes, allocators }
+const fieldOf = (path: string, name: string) => Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(readFileSync(path, 'utf8'))?.[1])
+const threadsOf = (pids: readonly number[]) => pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`))
+
+/** The bytes that the kernel sends to the disk. It sends a whole page for each one that has changed since the last fsync. */
+const disk: Meter = async (work) => {
+  const written = () => fieldOf('/proc/self/io', 'write_bytes')
+  const before = written()
+  await work()
+  return { bytes: written() - before }
+}
+
+/** How often each thread has gone to sleep, and so had to be woken. The threads that share a name count together. */
+const wakeUps: Meter = async (work, pids) => {
+  const counts: Counts = {}
+  function addAll(sign: number) {
+    for (const thread of threadsOf(pids)) {
+      const name = readFileSync(`/proc/${thread}/comm`, 'utf8').trim()
+      add(counts, name, sign * fieldOf(`/proc/${thread}/status`, 'voluntary_ctxt_switches'))
+    }
+  }
+  addAll(-1)
+  await work()
+  addAll(1)
+  return counts
+}
+
+/** Marks the counted calls in the output of strace, and returns the members' threads as its keys. */
+const systemCalls: Meter = async (work, pids) => {
+  getPriority()
+  await work()
+  getPriority()
+  return Object.fromEntries(threadsOf(pids).map((thread) => [thread, 1]))
+}
+
+/** What threads ask of the kernel is counted on the real clock, because on virtual time the members share a thread that never sleeps. */
+export const METERS = {
+  instructions: { count: instructions, isVirtual: true },
+  bytes: { count: bytes, isVirtual: true },
+  allocators: { count: allocators, isVirtual: true },
+  disk: { count: disk, isVirtual: true },
+  wakeUps: { count: wakeUps, isVirtual: false },
+  systemCalls: { count: systemCalls, isVirtual: false },
+}

@@ -1,11 +1,10 @@
-/** The process that runs one load of one build. Its argument is a `Run`, and it prints the meter's totals. */
+/** The process that runs one load of one build. Its argument is a `Run`, and its last line of output has the meter's totals. */
 import { writeSync } from 'node:fs'
-import { type Deployment, repeat, type Setting } from './deployment.ts'
-import { type Load, type Work, WORKS } from './loads.ts'
+import { repeat, type Setting } from './deployment.ts'
+import { type Load, nameOf, type Work, WORKS } from './loads.ts'
 import { METERS } from './meters.ts'
 import { startSteadyDisk } from './steady-disk.ts'
 import { seedRandom } from './steady-random.ts'
-import { deployStore } from './store-calls.ts'
 import { passTime, startVirtualTime } from './virtual-time.ts'
 
 export interface Run extends Load {
@@ -20,34 +19,47 @@ export interface Run extends Load {
 const PUT_MS = 0.02
 /** Longer than the engine waits before a checkpoint. */
 const SETTLE_MS = 6000
-/** The warm-up starts its callers several times, so that V8 has also compiled their start and end. */
+/** The warm-up has several parts, so that V8 has also compiled the callers' start and end, and the checkpoint. */
 const WARM_UP_PARTS = 4
+/** On the run's own clock. */
+const DEADLINE_MS = 900_000
+
+const DEPLOY = {
+  store: async (setting: Setting) => (await import('./store-calls.ts')).deployStore(setting),
+  etcd: async (setting: Setting) => (await import('./etcd-calls.ts')).deployEtcd(setting),
+  replica: async (setting: Setting) => (await import('./replica-calls.ts')).deployReplica(setting),
+}
 
 const run: Run = JSON.parse(process.argv[2] ?? '')
-const { weight, isRead }: Work = WORKS[run.work]
-seedRandom()
-startVirtualTime(startSteadyDisk())
-const setting: Setting = { ...run, isOneThread: true }
-const deployment: Deployment = await deployStore(setting)
+const { through, weight, isRead }: Work = WORKS[run.work]
+const { count, isVirtual } = METERS[run.meter]
+if (isVirtual) {
+  seedRandom()
+  startVirtualTime(startSteadyDisk({ skipsFsync: run.meter !== 'disk' }))
+}
+setTimeout(() => {
+  throw new Error(`${nameOf(run)} has not finished in time`)
+}, DEADLINE_MS)
+const deployment = await DEPLOY[through]({ ...run, isOneThread: isVirtual })
 
-let made = 0
 function call(number: number) {
   passTime(weight * PUT_MS)
   return deployment.call(number)
 }
-async function makeCalls(count: number) {
-  await repeat(call, run.callers, count, made)
-  made += count
-}
-const settle = () => new Promise((resolve) => setTimeout(resolve, SETTLE_MS))
 
+/** On virtual time, waits for the checkpoint that the writes so far have caused. Otherwise it would be counted only by chance. */
+async function settle() {
+  if (isVirtual) await new Promise((resolve) => setTimeout(resolve, SETTLE_MS))
+}
+
+const partCalls = Math.ceil(run.warmUpCalls / WARM_UP_PARTS)
 for (let part = 0; part < WARM_UP_PARTS; part++) {
-  await makeCalls(Math.ceil(run.warmUpCalls / WARM_UP_PARTS))
+  await repeat(call, run.callers, partCalls, part * partCalls)
   await settle()
 }
-const reading = await METERS[run.meter](async () => {
-  await makeCalls(run.calls)
-  if (!isRead) await settle()
-})
-writeSync(1, `${JSON.stringify(reading)}\n`)
+const totals = await count(async () => {
+  await repeat(call, run.callers, run.calls, WARM_UP_PARTS * partCalls)
+  if (!isRead && through !== 'replica') await settle()
+}, deployment.pids)
+writeSync(1, `${JSON.stringify(totals)}\n`)
 process.exit()

@@ -2,7 +2,7 @@
  * Makes every asynchronous file call take the same number of event-loop iterations. The size of a batch depends on what arrives during an
  * fsync, so with a real disk it would depend on the load of the machine.
  *
- * The files are real, and so are Balsa's file threads. But the event loop waits for each busy thread, and an fsync does nothing.
+ * The files are real, and so are Balsa's file threads. But the event loop waits for each busy thread.
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
@@ -22,7 +22,7 @@ const PRELUDE = `{
     Atomics.add(posted, 0, 1)
     Atomics.notify(posted, 0)
   }
-  Object.assign(require('node:fs'), { fsyncSync() {}, fdatasyncSync() {} })
+  if (getEnvironmentData('skipsFsync')) Object.assign(require('node:fs'), { fsyncSync() {}, fdatasyncSync() {} })
 }
 `
 
@@ -96,8 +96,9 @@ function withoutPool(name: string) {
 }
 
 /** Must run before Balsa is loaded. Returns a function to call in each event-loop iteration, which says whether a file call is pending. */
-export function startSteadyDisk(): () => boolean {
-  Object.assign(fs, { fsyncSync: () => undefined, fdatasyncSync: () => undefined })
+export function startSteadyDisk({ skipsFsync }: { readonly skipsFsync: boolean }): () => boolean {
+  threads.setEnvironmentData('skipsFsync', skipsFsync)
+  if (skipsFsync) Object.assign(fs, { fsyncSync: () => undefined, fdatasyncSync: () => undefined })
   for (const name of POOL_CALLS) Reflect.set(fs, name, withoutPool(name))
   threads.Worker = new Proxy(threads.Worker, {
     construct: (Worker, [source, options]) =>

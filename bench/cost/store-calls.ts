@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Store } from 'balsa'
 import { balsaOf, type Deployment, itemFor, KEYS, pickMembers, repeat, scattered, type Setting, VALUE } from './deployment.ts'
 import type { WorkName } from './loads.ts'
+import { page } from './page-calls.ts'
 
 type Call = Deployment['call']
 /** Writes what the call needs, and returns it. */
@@ -73,6 +74,7 @@ const CALLS: Partial<Record<WorkName, Prepare>> = {
   message,
   lock: onKeys(async (store, key) => (await store.lock(key, { ttlMs: 10_000 })).release()),
   job,
+  page,
 }
 
 async function openStores({ from, directory, members: count, isOneThread }: Setting): Promise<Store[]> {

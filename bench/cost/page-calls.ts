@@ -1,0 +1,41 @@
+/** What the page of bench/web.ts asks of its store: a rate limit, a session and a cached read. Express and HTTP are left out. */
+import type { Store } from 'balsa'
+import type { Request } from 'express'
+import type { SessionData } from 'express-session'
+import type * as Limits from '../../packages/balsa/src/express-rate-limit.ts'
+import type * as Sessions from '../../packages/balsa/src/express-session.ts'
+import { type Deployment, itemFor, KEYS, repeat, requireFrom, scattered, type Setting, VALUE } from './deployment.ts'
+
+const HOUR_MS = 3_600_000
+const PRODUCTS = 500
+/** One page in this many changes its session. The others renew it. */
+const PAGES_PER_CHANGE = 10
+
+function instanceOn(store: Store, from: string) {
+  const { ExpressSessionStore }: typeof Sessions = requireFrom(from)('balsa/express-session')
+  const { ExpressRateLimitStore }: typeof Limits = requireFrom(from)('balsa/express-rate-limit')
+  const limits = new ExpressRateLimitStore(store, { prefix: 'requests/' })
+  limits.init({ windowMs: HOUR_MS })
+  return { limits, sessions: new ExpressSessionStore(store), cache: store.namespace('cache/').json() }
+}
+
+export async function page(stores: readonly Store[], { from }: Setting): Promise<Deployment['call']> {
+  const instances = stores.map((store) => instanceOn(store, from))
+  const first = itemFor(instances, 0)
+  const cookie = { originalMaxAge: HOUR_MS, expires: new Date(Date.now() + HOUR_MS), httpOnly: true, path: '/' }
+  await repeat((at) => first.sessions.set(`u${at}`, { cookie, profile: VALUE } as SessionData), PRODUCTS, KEYS)
+  await repeat((at) => first.cache.put(String(at), { description: VALUE.repeat(4) }, { ttlMs: HOUR_MS }), PRODUCTS, PRODUCTS)
+
+  return async (number) => {
+    const { limits, sessions, cache } = itemFor(instances, number)
+    const id = `u${scattered(number)}`
+    await limits.increment(id)
+    const stored = await sessions.get(id)
+    if (!stored) throw new Error(`the session ${id} is missing`)
+    // These are the steps of express-session's middleware.
+    const session = sessions.createSession({ sessionID: id, sessionStore: sessions } as unknown as Request, stored)
+    await cache.get(String(scattered(number, PRODUCTS)))
+    session.touch()
+    await (number % PAGES_PER_CHANGE === 0 ? sessions.set(id, Object.assign(session, { cart: [number] })) : sessions.touch(id, session))
+  }
+}
