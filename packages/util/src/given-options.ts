@@ -19,19 +19,22 @@ export function checkOptions(call: string, given: unknown, kinds: Kinds, code: E
 }
 
 export function optionsRefusal(call: string, given: unknown, kinds: Kinds, code: ErrorCode = 'INVALID'): BalsaError | null {
-  const refuse = (reason: string): BalsaError =>
-    new BalsaError(code, `${call}: ${reason}`, { hint: `Its options are ${Object.keys(kinds).join(', ')}.` })
-  if (typeof given !== 'object' || given === null) return refuse(`options must be an object, not ${typeName(given)}`)
+  const reason = faultIn(given, kinds)
+  return reason === null ? null : new BalsaError(code, `${call}: ${reason}`, { hint: `Its options are ${Object.keys(kinds).join(', ')}.` })
+}
+
+function faultIn(given: unknown, kinds: Kinds): string | null {
+  if (typeof given !== 'object' || given === null) return `options must be an object, not ${typeName(given)}`
   for (const name of Object.keys(given)) {
     if (!Object.hasOwn(kinds, name)) {
       const meant = nearest(name, Object.keys(kinds))
-      return refuse(`unknown option ${name.slice(0, 100)}${meant === null ? '' : `: did you mean ${meant}?`}`)
+      return `unknown option ${name.slice(0, 100)}${meant === null ? '' : `: did you mean ${meant}?`}`
     }
     const value = (given as Readonly<Record<string, unknown>>)[name]
     const kind = kinds[name]
     if (value === undefined || kind === 'any') continue
     if (kind === 'signal' ? !isSignal(value) : value === null || typeof value !== kind || Number.isNaN(value))
-      return refuse(`${name} must be ${kind === 'signal' ? 'an AbortSignal' : `of type ${kind}`}, not ${typeName(value)}`)
+      return `${name} must be ${kind === 'signal' ? 'an AbortSignal' : `of type ${kind}`}, not ${typeName(value)}`
   }
   return null
 }

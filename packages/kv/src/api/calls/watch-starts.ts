@@ -33,10 +33,7 @@ export class WatchStarts {
 
   /** Holds back the writes that are called from now on, until `release`. */
   hold(watch: WatchCall): void {
-    this.#holds.set(
-      watch,
-      this.#environment.order.enter('watch', () => NO_KEYS),
-    )
+    this.#holds.set(watch, this.#environment.order.enter('watch', NO_KEYS))
     this.#setTimer()
   }
 

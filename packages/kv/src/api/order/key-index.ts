@@ -133,7 +133,9 @@ export function latestOf<Item extends Numbered>(items: readonly (Item | undefine
 export function removeFrom(items: Numbered[], item: Numbered): boolean {
   const at = countBefore(items, item.id)
   if (items.at(at)?.id !== item.id) return false
-  if (at === 0) items.shift()
+  // Unlike `shift`, `pop` keeps the memory of an array that it empties.
+  if (at === items.length - 1) items.pop()
+  else if (at === 0) items.shift()
   else items.splice(at, 1)
   return true
 }

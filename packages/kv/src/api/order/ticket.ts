@@ -2,10 +2,13 @@ import { hasTimedOut, type Line, type PendingCall } from '@balsa/raft/internal'
 import { invariant } from '@balsa/util/internal'
 import type { ChainLink } from '../calls/chain-link.js'
 import type { Draft } from '../calls/draft.js'
-import type { Footprint, Span } from './footprint.js'
+import { type Footprint, type Span, writeFootprint } from './footprint.js'
 
 /** A `write` is one command. An `update` reads first, and may need several attempts. */
 export type CallKind = 'read' | 'write' | 'update' | 'watch'
+
+/** A call's footprint, or what it follows from. */
+export type Keys = Footprint | Draft | (() => Footprint)
 
 type Phase = 'ready' | 'blocked' | 'early' | 'sent' | 'left'
 
@@ -36,7 +39,7 @@ export class Ticket {
   /** Numbers the synchronous run of code that made a write. Only writes that have had to wait are told apart by it. */
   readonly run: number
   #phase: Phase = 'ready'
-  #footprint: Footprint | (() => Footprint)
+  #footprint: Keys
   #blocker: Ticket | null = null
   #blocked: Set<Ticket> | null = null
   #line: Line<PendingCall> | null = null
@@ -46,7 +49,7 @@ export class Ticket {
   #link: ChainLink | null = null
   #listeners: (() => void)[] | null = null
 
-  constructor(id: number, kind: CallKind, footprint: () => Footprint, run = 0) {
+  constructor(id: number, kind: CallKind, footprint: Keys, run = 0) {
     this.id = id
     this.run = run
     this.kind = kind
@@ -64,6 +67,7 @@ export class Ticket {
   /** Computed on first use: most writes end before any other call asks for their keys. */
   get footprint(): Footprint {
     if (typeof this.#footprint === 'function') this.#footprint = this.#footprint()
+    else if ('type' in this.#footprint) this.#footprint = writeFootprint(this.#footprint)
     return this.#footprint
   }
 

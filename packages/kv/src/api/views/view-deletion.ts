@@ -37,7 +37,7 @@ export async function deleteInView(
   const { order } = commands
   const budget = new Budget(environment, 'delete', options)
   const footprint = txnFootprint(txn)
-  const ticket = order.enter('write', () => footprint)
+  const ticket = order.enter('write', footprint)
   try {
     await turnOf(order, ticket, budget.limits())
     // The earlier writes have been sent, but a listing must show them.

@@ -116,7 +116,7 @@ export class QueueOrder {
     const lines = this.#queues.get(id) ?? { order: new CallOrder(clock, true), unbatched: new ProposalLine(clock, Infinity, MAX_UNBATCHED) }
     const { order } = lines
     if (kind !== 'read') this.#queues.set(id, lines)
-    const ticket = order.enter(kind, () => footprint)
+    const ticket = order.enter(kind, footprint)
     // An addition that waits holds up only those with its key or group, by the second ticket.
     order.sent(ticket)
     const start = starts.length === 0 ? null : order.enterSent(() => writing(starts))

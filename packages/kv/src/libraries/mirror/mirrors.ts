@@ -47,7 +47,10 @@ export class Mirrors {
    * its deadline or signal only ends the wait. A mirror that still lags then refuses reads until it has caught up.
    */
   afterWrite<Value>(value: Value, command: Draft, result: CommandResult, options: CallOptions, startMs: number): Value | Promise<Value> {
-    if (this.#followers.size === 0) return value
+    return this.#followers.size === 0 ? value : this.#whenShown(value, command, result, options, startMs)
+  }
+
+  #whenShown<Value>(value: Value, command: Draft, result: CommandResult, options: CallOptions, startMs: number): Value | Promise<Value> {
     const revision = revisionOf(result)
     const lagging: Follower[] = []
     for (const [follower, bounds] of this.#followers) {
