@@ -76,7 +76,7 @@ export class ExpressSessionStore extends Store {
   /** Deletes a session, and records that, so that no save brings it back. */
   destroy(id: string, callback?: Callback): Promise<void> {
     const write = this.#sessions.destroy(id)
-    holdResponses((request) => (request as SessionRequest).sessionID === id, write, true)
+    holdResponses(({ req }) => (req as SessionRequest).sessionID === id, write, true)
     return this.#sessions.settleWrite(write, callback)
   }
 
@@ -116,7 +116,7 @@ export class ExpressSessionStore extends Store {
       return { recording }
     })
     const write = deleting.then(({ recording }) => recording)
-    holdResponses((request) => (request as SessionRequest).sessionStore === this, deleting)
+    holdResponses(({ req }) => (req as SessionRequest).sessionStore === this, deleting)
     return this.#sessions.settleWrite(write, callback)
   }
 

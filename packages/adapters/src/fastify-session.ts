@@ -1,7 +1,8 @@
+import type { IncomingMessage } from 'node:http'
 import type { Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
 import { type Callback, settle } from './adapter-store.js'
-import { followRequests, holdResponse, holdResponses, type HttpRequest } from './held-responses.js'
+import { followRequests, holdResponse, holdResponses } from './held-responses.js'
 import { expiryOf, hasOriginalMaxAge, type StoredSession } from './session-json.js'
 import { type Save, SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
 
@@ -21,10 +22,9 @@ interface PluginSession extends StoredSession {
 const stringify = (session: PluginSession): string => JSON.stringify({ __fastifySessionMetadata: undefined, ...session })
 
 /** The plugin keeps a session's request under a symbol that it does not export. */
-function requestOf(session: StoredSession): HttpRequest | undefined {
+function requestOf(session: StoredSession): IncomingMessage | undefined {
   const key = Object.getOwnPropertySymbols(session).find(({ description }) => description === 'request')
-  const raw = key && (Reflect.get(session, key) as { readonly raw?: HttpRequest & { readonly stream?: HttpRequest } } | undefined)?.raw
-  return raw?.stream ?? raw
+  return key && (Reflect.get(session, key) as { readonly raw?: IncomingMessage } | undefined)?.raw
 }
 
 /**
@@ -35,7 +35,7 @@ export class FastifySessionStore {
   readonly #sessions: Sessions
   readonly #requests = followRequests()
   /** The id that each request has read, because the plugin does not tell a store which request destroys a session. */
-  readonly #readIds = new WeakMap<HttpRequest, string>()
+  readonly #readIds = new WeakMap<IncomingMessage, string>()
 
   constructor(store: Namespace | PromiseLike<Namespace>, options: SessionStoreOptions = {}) {
     checkOptions('FastifySessionStore', options, SESSION_OPTIONS)
@@ -79,7 +79,7 @@ export class FastifySessionStore {
   /** Deletes a session, and records that, so that no save brings it back. */
   destroy(id: string, callback?: Callback): Promise<void> {
     const [write, caller] = [this.#sessions.destroy(id), this.#requests.getStore()]
-    holdResponses((request, hasSentHeaders) => !hasSentHeaders && (request === caller || this.#readIds.get(request) === id), write)
+    holdResponses(({ req, headersSent }) => !headersSent && (req === caller || this.#readIds.get(req) === id), write)
     return this.#sessions.settleWrite(write, callback)
   }
 

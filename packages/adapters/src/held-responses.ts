@@ -10,53 +10,60 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { ServerHttp2Stream } from 'node:http2'
-import { Socket } from 'node:net'
+import { type Server, Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { heldConnection, type HeldOutput, heldStream } from './held-output.js'
 
-/** A request of HTTP/1, or a stream of HTTP/2, which stands for both a request and its response. */
-export type HttpRequest = (IncomingMessage & { readonly upgrade?: boolean }) | ServerHttp2Stream
-type HttpResponse = ServerResponse | ServerHttp2Stream
-type Matches = (request: HttpRequest, hasSentHeaders: boolean) => boolean
+type HeldRequest = IncomingMessage & { readonly upgrade?: boolean; readonly stream?: ServerHttp2Stream }
 
-const heldOutputs = new WeakMap<Duplex, HeldOutput>()
+const heldStreams = new WeakMap<ServerHttp2Stream, HeldOutput>()
+const heldConnections = new WeakMap<Socket, HeldOutput>()
 /** Arrays, because the tables that a busy Set discards keep its former members alive (see NumberMap). */
-const openResponses = new Map<Duplex, HttpResponse[]>()
+const openResponses = new Map<Duplex, ServerResponse[]>()
+const trackedServers = new WeakSet<Server>()
 let isTracking = false
-let requestContext: AsyncLocalStorage<HttpRequest> | undefined
-
-const requestOf = (response: HttpResponse): HttpRequest => ('req' in response ? response.req : response)
+let requestContext: AsyncLocalStorage<IncomingMessage> | undefined
 
 /** Sends nothing more of the response until `write` has ended. Leaves WebSockets and requests without a connection alone. */
-export function holdResponse(request: HttpRequest | undefined, write: Promise<unknown>, replacesIfFailed = false): void {
-  if (request !== undefined && 'respond' in request)
-    heldOutputs.getOrInsertComputed(request, () => heldStream(request)).holdUntil(write, replacesIfFailed)
+export function holdResponse(request: HeldRequest | undefined, write: Promise<unknown>, replacesIfFailed = false): void {
+  if (request?.httpVersionMajor === 2 && typeof request.stream?.respond === 'function')
+    heldStreams.getOrInsertComputed(request.stream, heldStream).holdUntil(write, replacesIfFailed)
   else if (request?.httpVersionMajor === 1 && request.upgrade !== true && request.socket instanceof Socket)
-    heldOutputs.getOrInsertComputed(request.socket, () => heldConnection(request.socket)).holdUntil(write, replacesIfFailed)
+    heldConnections.getOrInsertComputed(request.socket, heldConnection).holdUntil(write, replacesIfFailed)
 }
 
-function track(message: unknown): void {
-  const { stream, socket = stream, response = stream } = message as { stream: ServerHttp2Stream; socket?: Duplex; response?: HttpResponse }
+function track(output: Duplex, response: ServerResponse): void {
   // A pipelined response emits no `close` if its connection ends before its turn.
-  if (!openResponses.has(socket)) socket.once('close', () => openResponses.delete(socket))
-  const responses = openResponses.getOrInsert(socket, [])
+  if (!openResponses.has(output)) output.once('close', () => openResponses.delete(output))
+  const responses = openResponses.getOrInsert(output, [])
   responses.push(response)
   response.once('close', () => responses.splice(responses.indexOf(response), 1))
-  requestContext?.enterWith(requestOf(response))
+  requestContext?.enterWith(response.req)
 }
 
 /** Starts to record the open responses of this process, because the libraries do not tell a store which request destroys a session. */
 export function trackResponses(): void {
-  if (!isTracking) for (const channel of ['http.server.request.start', 'http2.server.stream.start']) subscribe(channel, track)
+  if (isTracking) return
   isTracking = true
+  subscribe('http.server.request.start', (message) => {
+    const { socket, response } = message as { socket: Socket; response: ServerResponse }
+    track(socket, response)
+  })
+  // No channel has the responses of HTTP/2, so each such server is found by its first connection.
+  subscribe('net.server.socket', (message) => {
+    const { server } = (message as { socket: { server?: Server } }).socket
+    // A first listener for `request` would change how a server of plain streams responds.
+    if (!server || trackedServers.has(server) || !('updateSettings' in server) || server.listenerCount('request') === 0) return
+    trackedServers.add(server)
+    server.prependListener('request', ({ stream }: HeldRequest, response: ServerResponse) => stream && track(stream, response))
+  })
 }
 
 /** Like `holdResponse`, for each open response that `matches`. */
-export function holdResponses(matches: Matches, write: Promise<unknown>, replacesIfFailed = false): void {
+export function holdResponses(matches: (response: ServerResponse) => boolean, write: Promise<unknown>, replacesIfFailed = false): void {
   for (const responses of openResponses.values())
-    for (const response of responses)
-      if (matches(requestOf(response), response.headersSent)) holdResponse(requestOf(response), write, replacesIfFailed)
+    for (const response of responses.filter(matches)) holdResponse(response.req, write, replacesIfFailed)
 }
 
 /** Has the request in whose asynchronous context it is read. It is filled from the first call on, so that only its users pay for it. */
-export const followRequests = (): AsyncLocalStorage<HttpRequest> => (requestContext ??= new AsyncLocalStorage())
+export const followRequests = (): AsyncLocalStorage<IncomingMessage> => (requestContext ??= new AsyncLocalStorage())
