@@ -305,6 +305,14 @@ describe('a full disk', () => {
     expect([code, entry?.text()]).toEqual([expected, 'v'])
   })
 
+  it('names the full disk as the cause when the puts of a batch reach their deadline', async () => {
+    const { cluster, client } = await filled(Infinity)
+    cluster.member('a:1').script = () => ({ refuse })
+    const puts = Array.from({ length: 20 }, (_, at) => client.put(`k${at}`, 'v', { deadlineMs: 1500 }).then(String, String))
+    const [, ...ofBatch] = await cluster.settle(Promise.all(puts))
+    expect(ofBatch.filter((message) => !message.includes('NO_SPACE'))).toEqual([])
+  })
+
   it('keeps retrying an update if only puts wait for it', async () => {
     const { cluster, client } = await filled(6000)
     await cluster.settle(Promise.all([client.update('new', () => '1'), client.put('new', '2')]))

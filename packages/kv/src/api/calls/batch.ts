@@ -50,7 +50,7 @@ export interface BatchOwner {
   responded(batch: Batch): void
   /** The `unapplied` writes certainly had no effect, and wait to be sent in a new session. */
   sessionExpired(session: ClientSession, unapplied: readonly Write[]): void
-  pump(): void
+  pump(hasProgressed?: boolean): void
 }
 
 /** The stamp of a batch cannot say that a write depends on another. */
@@ -170,9 +170,13 @@ export class Batch extends RetriedRequest {
   protected failed(error: BalsaError, mayRetry: boolean): void {
     if (this.length === 1 || error.family !== 'refused') return this.awaited.forEach((write) => write.fail(error))
     this.lastError = null
-    this.#split(() => true)
     const version = versionOf(this.environment.backend)
-    if (error.code === 'NO_SPACE' && !mayRetry) for (const write of this.awaited) if (addsData(write.work.draft, version)) write.fail(error)
+    const refused = error.code === 'NO_SPACE' ? this.awaited.filter(({ work }) => addsData(work.draft, version)) : []
+    this.#split(() => true)
+    for (const write of refused) {
+      if (!mayRetry) write.fail(error)
+      else if (write.carrier instanceof Batch) write.carrier.lastError = error
+    }
     this.#owner.pump()
   }
 
@@ -187,7 +191,8 @@ export class Batch extends RetriedRequest {
     }
     this.#owner.responded(this)
     this.#writes.forEach((write, at) => write.isSettled || write.carrier !== this || this.#settle(write, results[at], answer))
-    this.#owner.pump()
+    // Only now, because a retry may be encoded again, and must not depend on a result that the cluster is told to forget.
+    this.#owner.pump(true)
   }
 
   #settle(write: Write, result: CommandResult | undefined, answer: StoreAnswer): void {

@@ -1,18 +1,18 @@
-import { encodeCommand } from '@balsa/machine/internal'
-import type { BalsaError } from '@balsa/raft'
 import { Line } from '@balsa/raft/internal'
 import { CallMap } from '@balsa/util/internal'
-import type { Call, CallEnvironment, CallLine } from './call.js'
+import type { Call, CallEnvironment, CallLine, RequestWork } from './call.js'
 import { PlainRequest } from './retried-request.js'
 
-/** Requests outside the session, which share one limit on requests in flight. Over etcd's API, which has no sessions, so do writes. */
+export type Request = Call<RequestWork>
+
+/** Requests outside the session, which share one limit on requests in flight. */
 export class Lane implements CallLine {
   readonly #environment: CallEnvironment
   readonly #maxInFlight: number
   readonly #refusesLateCalls: boolean
-  readonly #waiting: Line<Call>
+  readonly #waiting: Line<Request>
   /** With the time at which each was sent. */
-  readonly #inFlight = new CallMap<Call, number>()
+  readonly #inFlight = new CallMap<Request, number>()
 
   constructor(environment: CallEnvironment, maxInFlight: number, refusesLateCalls = true) {
     this.#environment = environment
@@ -25,16 +25,11 @@ export class Lane implements CallLine {
     return this.#waiting.size + this.#inFlight.size
   }
 
-  get calls(): Call[] {
+  get calls(): Request[] {
     return [...this.#waiting.keys(), ...this.#inFlight.keys()]
   }
 
-  /** The error that holds up the oldest request, or null. */
-  get lastError(): BalsaError | null {
-    return this.#inFlight.first?.key.carrier?.lastError ?? null
-  }
-
-  add(call: Call): void {
+  add(call: Request): void {
     call.line = this
     this.#waiting.add(call, null)
   }
@@ -43,14 +38,12 @@ export class Lane implements CallLine {
     while (this.#waiting.size > 0 && this.#inFlight.size < this.#maxInFlight) {
       const call = this.#waiting.take()?.key
       if (call === undefined) return
-      const { work } = call
-      const request = 'draft' in work ? ({ type: 'write', command: encodeCommand(work.draft) } as const) : work.request
       this.#inFlight.add(call, this.#environment.clock.now())
-      new PlainRequest(this.#environment, call, request).send()
+      new PlainRequest(this.#environment, call, call.work.request).send()
     }
   }
 
-  remove(call: Call, isAnswered: boolean): void {
+  remove(call: Request, isAnswered: boolean): void {
     const begunMs = this.#inFlight.remove(call)
     if (begunMs === undefined) this.#waiting.remove(call)
     else if (this.#refusesLateCalls && (isAnswered || call.wasTooSlow))

@@ -99,15 +99,19 @@ export abstract class RetriedRequest implements Carrier {
   }
 }
 
+const sendAgain = (request: PlainRequest): void => request.send()
+
 /** Sends one call's request outside the session, until it has a response. */
 export class PlainRequest extends RetriedRequest {
   readonly #call: Call
   readonly #request: StoreRequest
+  readonly #onRetryDue: (request: PlainRequest) => void
 
-  constructor(environment: CallEnvironment, call: Call, request: StoreRequest) {
+  constructor(environment: CallEnvironment, call: Call, request: StoreRequest, onRetryDue: (request: PlainRequest) => void = sendAgain) {
     super(environment)
     this.#call = call
     this.#request = request
+    this.#onRetryDue = onRetryDue
   }
 
   send(): void {
@@ -130,6 +134,6 @@ export class PlainRequest extends RetriedRequest {
   }
 
   protected retryDue(): void {
-    this.send()
+    this.#onRetryDue(this)
   }
 }

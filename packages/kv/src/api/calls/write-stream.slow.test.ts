@@ -105,6 +105,24 @@ describe("a store's writes", () => {
     expect(value()).toBe('abcd')
   })
 
+  it('runs no update twice because the write of an earlier one is delayed', async () => {
+    const { clock, store, script } = await setup()
+    await clock.advanceAsync(5)
+    script.route = () => (script.sent.length === 0 ? 3 : 2)
+    const update = vi.fn(() => 'v')
+    await clock.settled(Promise.all(Array.from({ length: 20 }, () => store.update('k', update))))
+    expect(update).toHaveBeenCalledTimes(20)
+  })
+
+  it('does not blame a timeout on the error of an earlier outage', async () => {
+    const { clock, store, script } = await setup()
+    script.route = routes({ a: ['refused'], slow: [500] })
+    await clock.settled(store.put('k', 'a'))
+    const calls = [store.append('k', 'slow', { deadlineMs: 100 }), store.append('k', 'next')] as const
+    const [message] = await clock.settled(Promise.all([calls[0].then(String, (error: BalsaError) => error.message), calls[1]]))
+    expect(message).toBe('no answer within 100 ms')
+  })
+
   it('retries 200 writes after an outage with a linear number of attempts', async () => {
     const { clock, store, script } = await setup()
     const untilMs = clock.now() + 3000

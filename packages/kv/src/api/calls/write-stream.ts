@@ -43,6 +43,7 @@ export class WriteStream implements CallLine, BatchOwner {
   #isGathering = false
   /** The number of batches whose stage is `failed`, `held` or `probing`. */
   #retrying = 0
+  /** The latest error of an oldest batch, while batches are retried. */
   #lastError: BalsaError | null = null
   /** Whether the oldest batch is retrying after a member reported a timeout. */
   #isRejoining = false
@@ -62,7 +63,7 @@ export class WriteStream implements CallLine, BatchOwner {
 
   /** The error that holds up the writes, or null. */
   get lastError(): BalsaError | null {
-    return (this.#retrying > 0 ? this.#lastError : null) ?? this.#keeper.lastError
+    return this.#lastError ?? this.#keeper.lastError
   }
 
   add(write: Write): void {
@@ -84,9 +85,9 @@ export class WriteStream implements CallLine, BatchOwner {
     if (this.#waiting.size === 0) this.#keeper.needNone()
   }
 
-  /** Sends all retries and waiting writes that may be sent now. */
-  pump(): void {
-    if (this.#retrying > 0) this.#release(0)
+  /** Sends all retries and waiting writes that may be sent now. `hasProgressed` means that the cluster has just responded to a batch. */
+  pump(hasProgressed = false): void {
+    if (this.#retrying > 0) this.#release(hasProgressed ? RETRIES_PER_RESPONSE : 0)
     if (this.#retrying > 0 || this.#waiting.size === 0) return
     const session = this.#keeper.need()
     if (session === null || session !== (this.#batches[0]?.session ?? session)) return
@@ -140,7 +141,6 @@ export class WriteStream implements CallLine, BatchOwner {
   responded(batch: Batch): void {
     this.#measure(batch, batch.deadlineMs, batch.length)
     this.fullDisk.responded(batch)
-    if (this.#retrying > 0) this.#release(RETRIES_PER_RESPONSE)
   }
 
   /** `responses` is 0 if the write has timed out. */
@@ -153,9 +153,10 @@ export class WriteStream implements CallLine, BatchOwner {
 
   ended(batch: Batch, parts: readonly Batch[]): void {
     if (batch === this.#open) this.#open = null
-    this.#setStage(batch, 'ended')
-    this.#batches.splice(this.#batches.indexOf(batch), 1, ...parts)
+    this.#batches.splice(this.#batches.indexOf(batch) + 1, 0, ...parts)
     for (const part of parts) this.#setStage(part, 'held')
+    this.#setStage(batch, 'ended')
+    this.#batches.splice(this.#batches.indexOf(batch), 1)
     this.fullDisk.unblockSoon()
   }
 
@@ -210,6 +211,7 @@ export class WriteStream implements CallLine, BatchOwner {
     invariant(batch.stage !== 'ended', 'a batch ends once')
     this.#retrying += Number(isRetrying(stage)) - Number(isRetrying(batch.stage))
     batch.stage = stage
+    if (this.#retrying === 0) this.#lastError = null
     invariant(this.#retrying >= 0 && this.#retrying <= this.#batches.length, 'only batches in flight are retried')
   }
 }
