@@ -62,7 +62,7 @@ async function lastChangeAfter(storage: Storage, index: LogIndex): Promise<LogIn
 }
 
 interface Parts {
-  readonly driver: Pick<Driver<unknown>, 'core' | 'applyLoop' | 'stalls' | 'input' | 'running' | 'fail'>
+  readonly driver: Pick<Driver<unknown>, 'core' | 'applyLoop' | 'health' | 'input' | 'running' | 'fail'>
   readonly clock: Clock
   readonly storage: Storage
   readonly options: ResolvedReplicaOptions
@@ -164,9 +164,9 @@ export class Recovery {
   }
 
   #record(record: AppliedRecord, isExact: boolean): void {
-    const { core, stalls } = this.#parts.driver
+    const { core, health } = this.#parts.driver
     const { index, term } = this.#applying
-    if (stalls.current !== null) {
+    if (health.stalls.current !== null) {
       // A write to a stalled disk may block the event loop. So write only once more, to mark the record as inexact.
       if (record.last.isExact) record.write({ ...record.last, isExact: false })
     } else if (index >= (this.#plan.committed?.index ?? 0)) {

@@ -93,7 +93,8 @@ export class Commands<Result> {
   #submit<Value>(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Value>> {
     const { driver, recovery, isRunning } = this.#parts
     if (!isRunning()) return Promise.reject(stopped(driver.stopCause))
-    const { forwardSender, proposals, stalls } = driver
+    const { forwardSender, proposals } = driver
+    const { stalls } = driver.health
     const leader = (options?.forward ?? this.#parts.options.forwarding) ? forwardSender.target : null
     if (leader !== null && stalls.current?.refusal) return Promise.reject(stalls.current.refusal)
     const proposed = leader === null ? proposals.add(command, options) : forwardSender.add(leader, command, options)

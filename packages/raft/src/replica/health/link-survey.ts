@@ -57,7 +57,7 @@ function encodeReport(reached: readonly MemberId[], freeBytes: number): Uint8Arr
 /** Whether a ping was refused for a reason other than the link. */
 const isRefusal = (error: unknown): boolean => error instanceof BalsaError && error.code === 'OVERLOADED'
 
-interface Surveyed {
+export interface Surveyed {
   readonly core: ConsensusCore
   readonly calls: PeerCalls
   readonly forwardSender: { readonly pending: number }

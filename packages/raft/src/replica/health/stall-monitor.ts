@@ -31,7 +31,7 @@ export interface Stall {
   readonly refusal: BalsaError | null
 }
 
-interface Monitored {
+export interface Monitored {
   readonly core: ConsensusCore
   readonly calls: PeerCalls
   readonly reads: ReadTable
