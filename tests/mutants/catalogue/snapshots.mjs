@@ -229,7 +229,7 @@ export const snapshots = [
   {
     key: 'C16',
     title: 'proposals whose entries a snapshot replaced never settle',
-    patches: [['raft/replica/driver', 'this.proposals.replacedBySnapshot(effects.restore.index);', '']],
+    patches: [['raft/replica/driver', 'this.#proposals.replacedBySnapshot(effects.restore.index);', '']],
     swarm: ['snapshots', 'default'],
     budget: 10,
     tests: ['packages/raft/src/replica/driver.test.ts'],

@@ -9,7 +9,7 @@ import type { SessionOutcome } from '../sessions/session-table.js'
 type Commands = EventOf<'applied'>['commands']
 
 /** Emits `applied` after each batch, while that event has a listener. */
-export function emitApplied({ applyLoop, events }: Driver<unknown>, machine: StateMachine): void {
+export function emitApplied({ applyLoop, events }: Pick<Driver, 'applyLoop' | 'events'>, machine: StateMachine): void {
   applyLoop.listeners.push((entries, results) => {
     if (!events.wants('applied')) return
     const commands = commandsOf(entries, results)

@@ -62,7 +62,7 @@ async function lastChangeAfter(storage: Storage, index: LogIndex): Promise<LogIn
 }
 
 interface Parts {
-  readonly driver: Pick<Driver<unknown>, 'core' | 'applyLoop' | 'health' | 'input' | 'running' | 'fail'>
+  readonly driver: Pick<Driver, 'core' | 'applyLoop' | 'health' | 'input' | 'running' | 'fail'>
   readonly clock: Clock
   readonly storage: Storage
   readonly options: ResolvedReplicaOptions

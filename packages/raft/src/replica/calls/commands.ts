@@ -9,8 +9,8 @@ import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
 import { SessionMachine } from '../sessions/session-machine.js'
 import { SessionProposer } from '../sessions/session-proposer.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
-import { VersionGate } from '../versions/version-gate.js'
-import { type CallOptions, isBytes, type ProposeOptions, stopped } from './calls.js'
+import { type GatedDriver, VersionGate } from '../versions/version-gate.js'
+import { type CallOptions, isBytes, type ProposeOptions } from './calls.js'
 import type { Proposed, Started } from './proposals.js'
 import type { Waits } from './waits.js'
 
@@ -21,7 +21,7 @@ interface Parts {
   /** The application's own state machine, which `machine` may wrap. */
   readonly program: Pick<StateMachine, 'commandVersion'>
   readonly readIndex: (options: CallOptions) => Promise<unknown>
-  readonly driver: Driver<unknown>
+  readonly driver: Pick<Driver, 'core' | 'propose' | 'append' | 'stoppedError'> & GatedDriver
   readonly waits: Waits
   readonly options: ResolvedReplicaOptions
   readonly recovery: { readonly isComplete: boolean; readonly complete: () => void }
@@ -79,10 +79,8 @@ export class Commands<Result> {
 
   #start(command: Uint8Array): Promise<Started> {
     const { driver, isRunning } = this.#parts
-    if (!isRunning()) return Promise.reject(stopped(driver.stopCause))
-    const started = reservedPrefix(command) ?? driver.proposals.addStart(this.#own(command))
-    driver.schedule()
-    return started
+    if (!isRunning()) return Promise.reject(driver.stoppedError())
+    return reservedPrefix(command) ?? driver.append(this.#own(command))
   }
 
   /** Returns the bytes that enter the log for a command. */
@@ -92,13 +90,8 @@ export class Commands<Result> {
 
   #submit<Value>(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Value>> {
     const { driver, recovery, isRunning } = this.#parts
-    if (!isRunning()) return Promise.reject(stopped(driver.stopCause))
-    const { forwardSender, proposals } = driver
-    const { stalls } = driver.health
-    const leader = (options?.forward ?? this.#parts.options.forwarding) ? forwardSender.target : null
-    if (leader !== null && stalls.current?.refusal) return Promise.reject(stalls.current.refusal)
-    const proposed = leader === null ? proposals.add(command, options) : forwardSender.add(leader, command, options)
-    driver.schedule()
+    if (!isRunning()) return Promise.reject(driver.stoppedError())
+    const proposed = driver.propose(command, options, options?.forward ?? this.#parts.options.forwarding)
     if (!recovery.isComplete) proposed.then(recovery.complete, () => undefined)
     return proposed as Promise<Proposed<Value>>
   }

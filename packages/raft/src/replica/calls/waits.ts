@@ -1,11 +1,13 @@
 import { BalsaError } from '@balsa/util/internal'
 import { describeId } from '../../base/member-names.js'
 import type { Clock } from '../../ports/clock.js'
-import { type CallOptions, type CancelReason, stopped } from './calls.js'
+import type { CallOptions, CancelReason } from './calls.js'
 import type { Driver } from '../driver.js'
 
 /** A state that {@link Replica.waitFor} can wait for. */
 export type WaitCondition = 'leader-known' | 'is-leader' | 'caught-up' | { readonly voter: string } | { readonly index: number }
+
+type WatchedDriver = Pick<Driver, 'core' | 'applyLoop' | 'guards' | 'running' | 'watch' | 'stoppedError'>
 
 interface WaitHost {
   readonly clock: Clock
@@ -17,10 +19,10 @@ interface WaitHost {
 
 /** Lets callers wait for a state of the replica, until their deadline, their signal or the replica's stop. */
 export class Waits {
-  readonly #driver: Driver<unknown>
+  readonly #driver: WatchedDriver
   readonly #host: WaitHost
 
-  constructor(driver: Driver<unknown>, host: WaitHost) {
+  constructor(driver: WatchedDriver, host: WaitHost) {
     this.#driver = driver
     this.#host = host
   }
@@ -98,20 +100,16 @@ export class Waits {
 
   /** Checks `condition` now and after each iteration of the driver. */
   until(condition: () => boolean, options: CallOptions): Promise<void> {
-    const { guards, watchers } = this.#driver
-    if (!this.#host.isRunning()) return Promise.reject(stopped(this.#driver.stopCause))
+    const { guards } = this.#driver
+    if (!this.#host.isRunning()) return Promise.reject(this.#driver.stoppedError())
     if (condition()) return Promise.resolve()
     const refusal = guards.refusal(options)
     if (refusal !== null) return Promise.reject(refusal)
     return new Promise((resolve, reject) => {
       const end = (finish: () => void): void => {
-        watchers.delete(watch)
+        unwatch()
         guard?.release()
         finish()
-      }
-      const watch = (): void => {
-        if (!this.#driver.running) end(() => reject(stopped(this.#driver.stopCause)))
-        else if (condition()) end(resolve)
       }
       const guard = guards.guard(
         {
@@ -119,7 +117,10 @@ export class Waits {
         },
         options,
       )
-      watchers.add(watch)
+      const unwatch = this.#driver.watch(() => {
+        if (!this.#driver.running) end(() => reject(this.#driver.stoppedError()))
+        else if (condition()) end(resolve)
+      })
     })
   }
 

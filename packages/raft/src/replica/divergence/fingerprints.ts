@@ -24,7 +24,7 @@ interface Report {
 interface Parts {
   readonly clock: Clock
   readonly random: Random
-  readonly driver: Driver<unknown>
+  readonly driver: Pick<Driver, 'core' | 'calls' | 'applyLoop' | 'events' | 'running' | 'role' | 'fail'>
   readonly options: ResolvedReplicaOptions
   readonly fingerprint: () => string | Promise<string>
   /** Appends a version mark, if the group can have one. */

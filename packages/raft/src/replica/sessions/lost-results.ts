@@ -20,12 +20,12 @@ interface Fetch<Result> {
 }
 
 export class LostResults<Result> {
-  readonly #driver: Driver<unknown>
+  readonly #driver: Pick<Driver, 'core' | 'calls' | 'applyLoop'>
   readonly #machine: SessionMachine<Result, unknown, unknown>
   /** The pending call to each peer. One snapshot may hold many commands of this member, and they share a call. */
   readonly #fetches = new Map<MemberId, Fetch<Result>>()
 
-  constructor(driver: Driver<unknown>, waits: Waits, machine: SessionMachine<Result, unknown, unknown>) {
+  constructor(driver: Pick<Driver, 'core' | 'calls' | 'applyLoop'>, waits: Waits, machine: SessionMachine<Result, unknown, unknown>) {
     this.#driver = driver
     this.#machine = machine
     driver.calls.handle(RESULTS, async (request) => {

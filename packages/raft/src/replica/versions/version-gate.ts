@@ -20,9 +20,11 @@ const VERSION = 'balsa.machine.version'
 /** In election timeouts: the limit of each step, the pause between a leader's attempts, and a command's wait for a silent member. */
 const PATIENCE = 2
 
+export type GatedDriver = Pick<Driver, 'core' | 'calls' | 'applyLoop' | 'running' | 'role' | 'schedule'>
+
 interface Parts {
   readonly clock: Clock
-  readonly driver: Driver<unknown>
+  readonly driver: GatedDriver
   readonly waits: Waits
   readonly options: ResolvedReplicaOptions
   readonly program: Pick<StateMachine, 'commandVersion'>
