@@ -96,7 +96,7 @@ export const clients = [
   {
     key: 'G9',
     title: 'callers are not told that leadership was lost',
-    patches: [['raft/replica/driver', 'proposals.leadershipEnded(leads ? core.term : null, core.commitIndex);', '']],
+    patches: [['raft/replica/driver', 'this.#proposals.leadershipEnded(leads ? core.term : null, core.commitIndex);', '']],
     swarm: ['drills'],
     tests: ['packages/raft/src/replica/driver.test.ts'],
   },

@@ -1,3 +1,5 @@
+import { invariant } from '@balsa/util/internal'
+
 /** Counts a replica's asynchronous operations, so that a clean stop can wait for them before it closes the storage. */
 export class WorkInFlight {
   #count = 0
@@ -14,6 +16,7 @@ export class WorkInFlight {
   }
 
   readonly ended = (): void => {
+    invariant(this.#count > 0, 'only work that has begun can end')
     if (--this.#count > 0) return
     const waiting = this.#waiting
     this.#waiting = []
