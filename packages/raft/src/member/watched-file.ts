@@ -15,7 +15,9 @@ export interface HeldFile {
 }
 
 interface Extent {
-  readonly position: number
+  position: number
+  /** How many of `bytes` count. */
+  length: number
   readonly bytes: Uint8Array
 }
 
@@ -25,6 +27,14 @@ const MAX_KEPT_BYTES = 64 * 1024
 const MAX_RECORD_BYTES = 64
 const SAMPLE_BYTES = 32
 const COPY_BYTES = 1024 * 1024
+
+const extentOf = (position: number, bytes: Uint8Array): Extent => ({ position, length: bytes.length, bytes })
+const emptyExtent = (): Extent => ({ position: 0, length: 0, bytes: new Uint8Array(SAMPLE_BYTES) })
+
+/** Empties the extent if a write overlaps it. */
+function overwrite(extent: Extent, position: number, data: Uint8Array): void {
+  if (extent.position < position + data.length && position < extent.position + extent.length) extent.length = 0
+}
 
 export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'))
 
@@ -46,8 +56,9 @@ export class WatchedFile {
   #contents: Uint8Array | null = null
   /**
    * The first bytes of the last two writes. One write is not enough: the log's last write is a sync marker, which the next batch replaces.
+   * The newer one comes last. Both are reused, because every command causes several writes.
    */
-  #recent: Extent[] = []
+  #recent: [Extent, Extent] = [emptyExtent(), emptyExtent()]
   /**
    * Pieces of the contents from before the last inspection. They reveal a swap for an older copy, even if that copy was written to since.
    */
@@ -88,10 +99,10 @@ export class WatchedFile {
     this.#size = size
     const contents = this.#writer === null && size <= MAX_KEPT_BYTES ? held.read(0, size) : null
     this.#contents = contents
-    this.#recent = []
+    this.#recent = [emptyExtent(), emptyExtent()]
     this.#samples = (contents === null ? [0, Math.max(0, size - SAMPLE_BYTES)] : []).flatMap((position) => {
       const bytes = held.read(position, SAMPLE_BYTES)
-      return bytes === null ? [] : [{ position, bytes }]
+      return bytes === null ? [] : [extentOf(position, bytes)]
     })
   }
 
@@ -138,18 +149,25 @@ export class WatchedFile {
   }
 
   #write(writer: FileHandle, position: number, data: Uint8Array): void {
-    const isApart = (extent: Extent): boolean =>
-      extent.position >= position + data.length || extent.position + extent.bytes.length <= position
+    const recent = this.#recent
+    const record = this.#contents
     // Drop overlapping samples before the write, because a failed write may have changed any part of its range.
-    if (!this.#samples.every(isApart)) this.#samples = this.#samples.filter(isApart)
-    this.#recent = this.#recent.filter(isApart)
+    for (const sample of this.#samples) overwrite(sample, position, data)
+    for (const sample of recent) overwrite(sample, position, data)
     this.#contents = null
     writer.write(position, data)
     this.#copy?.write(position, data)
     if (data.length === 0) return
-    if (position === 0 && data.length >= this.#size && data.length <= MAX_RECORD_BYTES) this.#contents = new Uint8Array(data)
+    if (position === 0 && data.length >= this.#size && data.length <= MAX_RECORD_BYTES) {
+      this.#contents = record?.length === data.length ? record : new Uint8Array(data.length)
+      this.#contents.set(data)
+    }
     this.#size = Math.max(this.#size, position + data.length)
-    if (this.#recent.push({ position, bytes: new Uint8Array(data.subarray(0, SAMPLE_BYTES)) }) > 2) this.#recent.shift()
+    if (recent[1].length > 0) recent.reverse()
+    const newest = recent[1]
+    newest.position = position
+    newest.length = Math.min(data.length, SAMPLE_BYTES)
+    for (let at = 0; at < newest.length; at++) newest.bytes[at] = data[at] ?? 0
   }
 
   /** Returns what another program has done to the file, if anything. */
@@ -158,14 +176,15 @@ export class WatchedFile {
     const status = this.#isTruncating || this.isIgnored ? null : held?.status(this.path)
     if (held === null || status === null || status === undefined) return null
     const contents = this.#contents
-    const extents = contents === null ? [...this.#samples, ...this.#recent] : [{ position: 0, bytes: contents }]
+    const recent = this.#recent.flatMap(({ position, length, bytes }) => (length > 0 ? extentOf(position, bytes.slice(0, length)) : []))
+    const extents = contents === null ? [...this.#samples.filter(({ length }) => length > 0), ...recent] : [extentOf(0, contents)]
     const differs = ({ position, bytes }: Extent): boolean => {
       const found = held.read(position, bytes.length)
       return found !== null && !bytes.every((byte, at) => byte === found[at])
     }
     const isChanged = status.size < this.#size || (contents !== null && status.size > this.#size) || extents.some(differs)
     if (isChanged || this.#isLost) return 'cut or overwritten'
-    if (this.#recent.length > 1) this.#samples = [...this.#recent]
+    if (recent.length > 1) this.#samples = recent
     return status.isAtPath ? null : 'removed or replaced'
   }
 
