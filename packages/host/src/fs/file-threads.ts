@@ -64,12 +64,12 @@ type Response = {
 
 interface Job {
   readonly message: readonly [Name, ...unknown[]]
-  readonly resolve: (result: unknown) => void
-  readonly reject: (error: unknown) => void
+  readonly result: PromiseWithResolvers<unknown>
   /** Makes the call in Node's pool instead. */
-  readonly inPool: () => Promise<unknown>
-  result?: Promise<unknown>
+  readonly inPool: (message: Job['message']) => Promise<unknown>
 }
+
+const callInPool: Job['inPool'] = ([name, ...args]) => Reflect.apply(POOL_CALLS[name], undefined, args) as Promise<unknown>
 
 interface Thread {
   readonly worker: Worker
@@ -110,7 +110,7 @@ export class FileThreads {
     const routed =
       <Key extends Name>(name: Key) =>
       (...args: Parameters<FileCalls[Key]>) =>
-        this.#call([name, ...args], () => Reflect.apply(POOL_CALLS[name], undefined, args) as Promise<never>)
+        this.#call<never>([name, ...args])
     return {
       // Never open a file in a file thread. When a worker exits, it closes each descriptor that it opened but did not close itself. By then
       // the number may belong to another file. `trackUnmanagedFds` cannot turn that off in a nested worker.
@@ -127,7 +127,7 @@ export class FileThreads {
         into.set(result)
         return result.length
       },
-      fdatasync: routed('fdatasync'),
+      fdatasync: (descriptor) => this.#call(['fdatasync', descriptor]),
       fsync: routed('fsync'),
       fstat: routed('fstat'),
       ftruncate: routed('ftruncate'),
@@ -148,23 +148,19 @@ export class FileThreads {
     return this.#threads.size > 0
   }
 
-  #call<Result>(message: Job['message'], inPool: () => Promise<Result>): Promise<Result> {
-    if (!this.#hasThread()) return inPool()
+  #call<Result>(message: Job['message'], inPool = callInPool): Promise<Result> {
+    if (!this.#hasThread()) return inPool(message) as Promise<Result>
     this.#callCount++
-    let job!: Job
-    const result = new Promise<Result>((resolve, reject) => {
-      job = { message, resolve: resolve as Job['resolve'], reject, inPool }
-      this.#queue.push(job)
-      this.#dispatch()
-    })
-    job.result = result
-    return result
+    const result = Promise.withResolvers<unknown>()
+    this.#queue.push({ message, result, inPool })
+    this.#dispatch()
+    return result.promise as Promise<Result>
   }
 
   /** The results of the calls on this descriptor that are queued or running. */
   #callsOn(descriptor: number): Promise<unknown>[] {
     const jobs = [...this.#queue, ...this.#inPool, ...[...this.#threads].map(({ job }) => job)]
-    return jobs.flatMap((job) => (job !== null && job !== 'starting' && job.message[1] === descriptor ? (job.result ?? []) : []))
+    return jobs.flatMap((job) => (job !== null && job !== 'starting' && job.message[1] === descriptor ? job.result.promise : []))
   }
 
   #dispatch(): void {
@@ -192,9 +188,9 @@ export class FileThreads {
       if (this.#holders === 0) void this.#stopIfUnused()
     }
     this.#inPool.add(job)
-    const result = job.inPool()
+    const result = job.inPool(job.message)
     result.then(ended, ended)
-    result.then(job.resolve, job.reject)
+    result.then(job.result.resolve, job.result.reject)
   }
 
   #start(): void {
@@ -217,8 +213,8 @@ export class FileThreads {
     const { job } = thread
     thread.job = null
     if (job !== null && job !== 'starting') {
-      if (response?.failure !== undefined) job.reject(Object.assign(new Error(response.failure.message), response.failure))
-      else job.resolve(response?.result)
+      if (response?.failure !== undefined) job.result.reject(Object.assign(new Error(response.failure.message), response.failure))
+      else job.result.resolve(response?.result)
     }
     this.#dispatch()
     // An idle thread must not keep the process alive.
@@ -231,7 +227,7 @@ export class FileThreads {
     if (!this.#threads.delete(thread)) return
     this.#cannotStart = true
     if (thread.job !== null && thread.job !== 'starting')
-      thread.job.reject(Object.assign(new Error('the thread ended'), { code: 'ECANCELED' }))
+      thread.job.result.reject(Object.assign(new Error('the thread ended'), { code: 'ECANCELED' }))
     if (this.#threads.size === 0) for (const job of this.#queue.splice(0)) this.#runInPool(job)
     this.#dispatch()
   }

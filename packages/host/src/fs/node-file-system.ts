@@ -75,7 +75,8 @@ async function attempt<Result>(operation: string, path: string, work: () => Prom
 interface Shared {
   readonly calls: FileCalls
   readonly retries: Retries
-  readonly fsyncPolicy: FsyncPolicy
+  /** Null if no fsync may block, so that none needs to be timed. */
+  readonly fsyncPolicy: FsyncPolicy | null
   readonly beforeChange: System['beforeChange']
 }
 
@@ -87,7 +88,7 @@ class NodeFileHandle implements FileHandle {
   readonly #descriptor: number
   readonly #calls: FileCalls
   readonly #retries: Retries
-  readonly #fsyncPolicy: FsyncPolicy
+  readonly #fsyncPolicy: FsyncPolicy | null
   readonly #beforeChange: System['beforeChange']
   #unsyncedBytes = 0
   #closed = false
@@ -155,19 +156,22 @@ class NodeFileHandle implements FileHandle {
     const descriptor = this.#open()
     const bytes = this.#unsyncedBytes
     this.#unsyncedBytes = 0
+    const policy = this.#fsyncPolicy
+    if (policy === null) return this.#calls.fdatasync(descriptor).catch(this.#syncFailed)
     const startMs = performance.now()
-    if (!this.#fsyncPolicy.shouldBlock(bytes)) {
-      return attempt('datasync', this.path, () => this.#calls.fdatasync(descriptor)).then(() =>
-        this.#fsyncPolicy.took(bytes, performance.now() - startMs),
-      )
-    }
+    const took = (): void => policy.took(bytes, performance.now() - startMs)
+    if (!policy.shouldBlock(bytes)) return this.#calls.fdatasync(descriptor).then(took, this.#syncFailed)
     try {
       fs.fdatasyncSync(descriptor)
     } catch (cause) {
-      throw fileError('datasync', this.path, cause)
+      this.#syncFailed(cause)
     }
-    this.#fsyncPolicy.took(bytes, performance.now() - startMs)
+    took()
     return null
+  }
+
+  readonly #syncFailed = (cause: unknown): never => {
+    throw fileError('datasync', this.path, cause)
   }
 
   async truncate(size: number): Promise<void> {
@@ -241,9 +245,9 @@ export class NodeFileSystem implements FileSystem {
    */
   constructor(options: { readonly mayWait?: () => boolean } = {}) {
     const { calls = POOL_CALLS, clock = SYSTEM_CLOCK, beforeChange } = systems.get(options) ?? {}
-    const mayWait = options.mayWait ?? (() => false)
+    const fsyncPolicy = options.mayWait ? new FsyncPolicy(options.mayWait) : null
     this.#calls = calls
-    this.#shared = { calls, retries: new Retries(clock), fsyncPolicy: new FsyncPolicy(mayWait), beforeChange }
+    this.#shared = { calls, retries: new Retries(clock), fsyncPolicy, beforeChange }
   }
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
