@@ -27,6 +27,10 @@ const runIn = <Value>(context: AsyncResource, run: () => Value): Value =>
 /** Calls `run` in an empty context, which the timers, sockets and promises that it creates inherit. */
 export const outsideContext = <Value>(run: () => Value): Value => (ownsProcess() ? run() : runIn(EMPTY, run))
 
+/** Calls one of Node's scheduling functions in the empty context. They run no other code, so they need no resource of their own. */
+export const scheduleOutside = <Value>(schedule: (callback: () => void) => Value, callback: () => void): Value =>
+  ownsProcess() || !mayEnterScopes ? schedule(callback) : EMPTY.runInAsyncScope(schedule, undefined, callback)
+
 /**
  * Calls `run` in one empty context, and enters no other until it returns. This is for code that a vm timeout may interrupt: that skips the
  * `finally` blocks which leave a scope, and Node.js aborts the process when it finds one open.

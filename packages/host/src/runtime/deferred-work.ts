@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers'
-import { outsideContext } from './async-context.js'
+import { scheduleOutside } from './async-context.js'
 
 /**
  * The time that deferred work may take per event-loop iteration, about enough for one batch of commands. A single task may take longer, and
@@ -48,7 +48,7 @@ export class DeferredWork {
  */
 const work = new DeferredWork(
   () => performance.now(),
-  (callback) => outsideContext(() => setImmediate(callback)),
+  (callback) => scheduleOutside(setImmediate, callback),
 )
 
 /** Runs the callback in a later event-loop iteration. */
