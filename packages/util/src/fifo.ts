@@ -5,9 +5,10 @@ const COMPACT_ABOVE = 1024
 export class Fifo<Item extends object> {
   #items: (Item | undefined)[] = []
   #head = 0
+  #tail = 0
 
   get length(): number {
-    return this.#items.length - this.#head
+    return this.#tail - this.#head
   }
 
   get first(): Item | undefined {
@@ -15,7 +16,7 @@ export class Fifo<Item extends object> {
   }
 
   push(item: Item): void {
-    this.#items.push(item)
+    this.#items[this.#tail++] = item
   }
 
   shift(): Item | undefined {
@@ -24,9 +25,11 @@ export class Fifo<Item extends object> {
     // Release the item now. A queue that is rarely empty would otherwise retain a thousand of them until it is compacted.
     this.#items[this.#head] = undefined
     this.#head += 1
-    if (this.#head === this.#items.length) this.clear()
-    else if (this.#head >= COMPACT_ABOVE && this.#head * 2 > this.#items.length) {
-      this.#items = this.#items.slice(this.#head)
+    // Keep a small array, or a queue that holds one item at a time would allocate a new one for each.
+    if (this.#head === this.#tail && this.#tail < COMPACT_ABOVE) this.#head = this.#tail = 0
+    else if (this.#head >= COMPACT_ABOVE && this.#head * 2 > this.#tail) {
+      this.#items = this.#items.slice(this.#head, this.#tail)
+      this.#tail -= this.#head
       this.#head = 0
     }
     return item
@@ -34,6 +37,6 @@ export class Fifo<Item extends object> {
 
   clear(): void {
     this.#items = []
-    this.#head = 0
+    this.#head = this.#tail = 0
   }
 }

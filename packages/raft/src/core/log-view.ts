@@ -219,13 +219,10 @@ export class LogView {
 
   /** Records that storage has completed every write up to `sequence`. */
   persisted(sequence: number): void {
-    let done = 0
-    for (const write of this.#writes) {
-      if (write.sequence > sequence) break
+    for (let write = this.#writes[0]; write !== undefined && write.sequence <= sequence; write = this.#writes[0]) {
       this.#stableIndex = Math.max(this.#stableIndex, write.lastIndex)
-      done++
+      this.#writes.shift()
     }
-    this.#writes.splice(0, done)
   }
 
   /** The position of the run that covers `index`. Searches backwards, because most lookups are for recent entries. */

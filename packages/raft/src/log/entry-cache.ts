@@ -71,8 +71,7 @@ export class EntryCache {
     // Release the payload now. The array is trimmed only every `DROP_GROUP` entries, so that many large payloads would stay in memory.
     this.#entries[this.#start] = undefined
     this.#start += 1
-    if (this.#start === this.#entries.length) this.#clear()
-    else if (this.#start >= DROP_GROUP && this.#start * 2 > this.#entries.length) {
+    if (this.#start >= DROP_GROUP && this.#start * 2 > this.#entries.length) {
       this.#entries = this.#entries.slice(this.#start)
       this.#sizes = this.#sizes.slice(this.#start)
       this.#start = 0

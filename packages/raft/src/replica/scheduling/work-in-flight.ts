@@ -17,7 +17,7 @@ export class WorkInFlight {
 
   readonly ended = (): void => {
     invariant(this.#count > 0, 'only work that has begun can end')
-    if (--this.#count > 0) return
+    if (--this.#count > 0 || this.#waiting.length === 0) return
     const waiting = this.#waiting
     this.#waiting = []
     for (const resolve of waiting) resolve()
