@@ -111,11 +111,13 @@ class MeteredFile implements FileHandle {
   readonly #inner: FileHandle
   readonly #clock: Clock
   readonly #metrics: PortMetrics
+  readonly #written: { value: number }
 
   constructor(inner: FileHandle, clock: Clock, metrics: PortMetrics) {
     this.#inner = inner
     this.#clock = clock
     this.#metrics = metrics
+    this.#written = metrics.writtenBytes.series({})
   }
 
   get path(): string {
@@ -132,7 +134,7 @@ class MeteredFile implements FileHandle {
 
   write(position: number, data: Uint8Array): void {
     this.#inner.write(position, data)
-    this.#metrics.writtenBytes.increment({}, data.length)
+    this.#written.value += data.length
   }
 
   datasync(): Promise<void> | null {

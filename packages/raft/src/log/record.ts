@@ -252,7 +252,7 @@ export class BatchEncoder {
     this.#sealNewest(true)
     const total = alignToSector(this.#end)
     this.#bytes.fill(0, this.#end, total)
-    writeBatchHeader(this.#bytes, this.#crc32, {
+    const header = encodeBatchHeader(this.#crc32, {
       segment,
       salt,
       number,
@@ -263,12 +263,18 @@ export class BatchEncoder {
       firstSequence: this.#firstSequence,
       bodyCrc: this.#checksumFrom(BATCH_HEADER_BYTES),
     })
+    this.#bytes.set(header)
     return this.#bytes.subarray(0, total)
   }
 }
 
-function writeBatchHeader(bytes: Uint8Array, crc32: Crc32, header: BatchHeader): void {
-  const view = viewOf(bytes)
+const headerBytes = new Uint8Array(BATCH_HEADER_BYTES)
+const headerView = viewOf(headerBytes)
+const headerAfterCrc = headerBytes.subarray(4)
+
+/** The bytes are valid until the next call. Copying them is cheaper than new views of the batch's memory. */
+function encodeBatchHeader(crc32: Crc32, header: BatchHeader): Uint8Array {
+  const view = headerView
   view.setUint32(4, BATCH_MAGIC, true)
   setU64(view, 8, header.segment)
   setU64(view, 16, header.number)
@@ -279,7 +285,8 @@ function writeBatchHeader(bytes: Uint8Array, crc32: Crc32, header: BatchHeader):
   setU64(view, 40, header.firstSequence)
   view.setUint32(48, header.bodyCrc, true)
   view.setUint32(52, header.salt, true)
-  view.setUint32(0, crc32(bytes.subarray(4, BATCH_HEADER_BYTES)), true)
+  view.setUint32(0, crc32(headerAfterCrc), true)
+  return headerBytes
 }
 
 /** The buffer for all markers. Sharing it is safe because a write copies it immediately. The bytes after the header stay zero. */
@@ -289,7 +296,7 @@ const markSector = new Uint8Array(SECTOR_BYTES)
 export function encodeMark(crc32: Crc32, kind: BatchKind, place: BatchPlace & { readonly nextSequence: number }): Uint8Array {
   const { segment, salt, number, offset, nextSequence } = place
   const header = { segment, salt, number, offset, kind, bodyBytes: 0, records: 0, firstSequence: nextSequence, bodyCrc: 0 }
-  writeBatchHeader(markSector, crc32, header)
+  markSector.set(encodeBatchHeader(crc32, header))
   return markSector
 }
 

@@ -46,6 +46,7 @@ export class AppliedRecord {
   readonly #boot: number
   readonly #bytes = new Uint8Array(BYTES)
   readonly #view = new DataView(this.#bytes.buffer)
+  readonly #afterCrc = this.#bytes.subarray(4)
   #handle: FileHandle | null = null
   #last = UNKNOWN
   #removing: Promise<unknown> | null = null
@@ -146,7 +147,7 @@ export class AppliedRecord {
     view.setFloat64(20, point.index)
     view.setFloat64(28, point.term)
     view.setFloat64(36, point.memberTerm)
-    view.setUint32(0, this.#options.crc32(this.#bytes.subarray(4)))
+    view.setUint32(0, this.#options.crc32(this.#afterCrc))
     try {
       this.#handle?.write(0, this.#bytes)
     } catch (error) {
