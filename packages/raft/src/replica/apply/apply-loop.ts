@@ -4,8 +4,8 @@ import type { Clock } from '../../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../../ports/state-machine.js'
 import { requireSessionSupport } from '../sessions/session-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../../base/types.js'
-import { copyOfBatch } from '../command-copies.js'
-import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
+import { appliedCopy, appliedView } from '../command-copies.js'
+import { asIndex, EntryType, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
 import type { ConsensusCore } from '../consensus-core.js'
 import { isVersionMark, MachineVersion } from '../versions/machine-version.js'
 import { isOnDisk } from './disk-machine.js'
@@ -105,7 +105,7 @@ export class ApplyLoop<Result> {
   readonly #forwarded: ForwardedCommands<Result> | undefined
   readonly #limits: ApplyLimits
   readonly #hooks: ApplyHooks
-  readonly #copiesCommands: boolean
+  readonly #toApplied: (entry: Entry) => AppliedCommand
 
   #position: LogPosition
   #before: LogPosition | null = null
@@ -144,7 +144,7 @@ export class ApplyLoop<Result> {
   }) {
     this.version = options.version ?? new MachineVersion()
     this.#core = options.core
-    this.#copiesCommands = options.copiesCommands ?? true
+    this.#toApplied = options.copiesCommands === false ? appliedView : appliedCopy
     this.#storage = options.storage
     this.#machine = options.machine
     this.#clock = options.clock
@@ -302,17 +302,18 @@ export class ApplyLoop<Result> {
       return
     }
     const results = this.#callMachine(commands)
-    if (isPromise(results)) {
-      const guarded = results.catch((error: unknown) => {
-        throw machineFailure('apply', error)
-      })
-      this.#await(guarded, (answers) => this.#handleResults(entries, commands, answers))
-    } else {
-      this.#handleResults(entries, commands, results)
-    }
+    if (isPromise(results)) this.#awaitResults(entries, commands, results)
+    else this.#handleResults(entries, commands, results)
   }
 
-  #handleResults(entries: readonly Entry[], commands: readonly AppliedCommand[], results: readonly Result[]): void {
+  #awaitResults(entries: readonly Entry[], commands: readonly Entry[], results: Promise<readonly Result[]>): void {
+    const guarded = results.catch((error: unknown) => {
+      throw machineFailure('apply', error)
+    })
+    this.#await(guarded, (answers) => this.#handleResults(entries, commands, answers))
+  }
+
+  #handleResults(entries: readonly Entry[], commands: readonly Entry[], results: readonly Result[]): void {
     const { length } = commands
     const given: unknown = results
     if (!Array.isArray(given) || given.length > length || given.length < (this.#wasTimeUp ? 1 : length)) {
@@ -339,27 +340,22 @@ export class ApplyLoop<Result> {
   }
 
   /** Returns the batch's commands, after checking that the batch starts right after the last applied entry and has no gap. */
-  #commandsOf(entries: readonly Entry[]): AppliedCommand[] {
-    const commands: AppliedCommand[] = []
+  #commandsOf(entries: readonly Entry[]): readonly Entry[] {
     let index: number = this.#position.index
     for (const entry of entries) {
       index++
       invariant(entry.index === index, 'entries are applied in order, without a gap', { index: entry.index, expected: index })
-      if (entry.type === EntryType.command) {
-        if (!isVersionMark(entry)) requireSessionSupport(this.#machine, entry.payload)
-        // Convert to a plain Uint8Array: the leader may hold the caller's Buffer, and all state machines must see the same type.
-        commands.push({ index: entry.index, term: entry.term, timeMs: entry.timeMs, command: plainBytes(entry.payload) })
-      }
+      if (isCommand(entry) && !isVersionMark(entry)) requireSessionSupport(this.#machine, entry.payload)
     }
     invariant(index <= this.#commitIndex, 'only committed entries are applied', { index, commitIndex: this.#commitIndex })
-    return commands
+    return entries.every(isCommand) ? entries : entries.filter(isCommand)
   }
 
-  #callMachine(commands: readonly AppliedCommand[]): readonly Result[] | Promise<readonly Result[]> {
+  #callMachine(commands: readonly Entry[]): readonly Result[] | Promise<readonly Result[]> {
     this.#calledAtMs = this.#clock.now()
     this.#wasTimeUp = false
     try {
-      return this.#machine.apply(this.#copiesCommands ? copyOfBatch(commands) : commands, this.#isTimeUp)
+      return this.#machine.apply(commands.map(this.#toApplied), this.#isTimeUp)
     } catch (error) {
       throw machineFailure('apply', error)
     }
@@ -375,10 +371,11 @@ export class ApplyLoop<Result> {
     invariant(last !== undefined, 'a batch is never empty')
     this.#before = positionOf(entries[entries.length - 2]) ?? this.#position
     this.#position = { index: last.index, term: last.term, timeMs: last.timeMs }
-    this.#finishBatch(() => {
-      this.#hooks.applied(last.index, bytes)
-      for (const listener of this.listeners) listener(entries, results)
-    })
+    this.#enter('yielding')
+    if (this.#stopped) return
+    this.#hooks.applied(last.index, bytes)
+    for (const listener of this.listeners) listener(entries, results)
+    this.#finishBatch()
   }
 
   /** Resolves the proposals that wait for these entries, if there are any. */
@@ -395,10 +392,7 @@ export class ApplyLoop<Result> {
   }
 
   /** Ends a batch or restore. The next batch starts in a later iteration, so that timers and I/O can run. */
-  #finishBatch(report: () => void): void {
-    this.#enter('yielding')
-    if (this.#stopped) return
-    report()
+  #finishBatch(): void {
     this.#runIdleCallbacks()
     if (this.#restore === null && this.#position.index >= this.#lastApplicable) {
       this.#enter('ready')
@@ -434,7 +428,9 @@ export class ApplyLoop<Result> {
   #restored(meta: SnapshotMeta): void {
     this.#before = null
     this.#position = { index: meta.index, term: meta.term, timeMs: meta.timeMs }
-    this.#finishBatch(() => this.#hooks.restored(meta))
+    this.#enter('yielding')
+    this.#hooks.restored(meta)
+    this.#finishBatch()
   }
 
   /** Like `#continueWith`, but `close` waits for the work. */
@@ -463,6 +459,8 @@ export class ApplyLoop<Result> {
     }
   }
 }
+
+const isCommand = (entry: Entry): boolean => entry.type === EntryType.command
 
 function positionOf(entry: Entry | undefined): LogPosition | null {
   return entry === undefined ? null : { index: entry.index, term: entry.term, timeMs: entry.timeMs }
