@@ -24,6 +24,8 @@ export class PendingWrites<Result> {
   readonly #clock: Clock
   /** The pending writes, by session id and then by sequence number. */
   readonly #sessions = new NumberMap<NumberMap<PendingWrite<Result>>>()
+  /** The last session's table that became empty. A caller with one write at a time would otherwise need a new table for each. */
+  #spare: NumberMap<PendingWrite<Result>> | null = null
   #timer: Timer | null = null
   #timerAtMs = Infinity
 
@@ -45,16 +47,18 @@ export class PendingWrites<Result> {
     // Join a pending proposal only if its command is identical, byte for byte. The command includes the user's name, so one user never
     // receives the result of another user's write.
     if (untilMs <= this.#clock.now() || (pending !== undefined && !bytesEqual(pending.command, command))) return propose(untilMs)
+    if (pending === undefined && untilMs === Infinity) return this.#track(stamp, { command, callers: [] }, propose(Infinity))
     return new Promise((resolve, reject) => {
       const caller = { untilMs, resolve, reject }
-      if (pending === undefined) this.#track(stamp, { command, callers: [caller] }, propose(Infinity))
+      if (pending === undefined) void this.#track(stamp, { command, callers: [caller] }, propose(Infinity))
       else pending.callers.push(caller)
       this.#wakeAt(untilMs)
     })
   }
 
-  #track(stamp: WriteStamp, write: PendingWrite<Result>, outcome: Promise<Result>): void {
-    const writes = this.#sessions.get(stamp.session) ?? new NumberMap()
+  #track(stamp: WriteStamp, write: PendingWrite<Result>, outcome: Promise<Result>): Promise<Result> {
+    const writes = this.#sessions.get(stamp.session) ?? this.#spare ?? new NumberMap()
+    if (writes === this.#spare) this.#spare = null
     invariant(writes.get(stamp.sequence) === undefined, 'a pending write is joined, not replaced', { sequence: stamp.sequence })
     if (writes.size === 0) this.#sessions.set(stamp.session, writes)
     writes.set(stamp.sequence, write)
@@ -68,12 +72,15 @@ export class PendingWrites<Result> {
         for (const { reject } of write.callers) reject(error)
       },
     )
+    return outcome
   }
 
   #remove({ session, sequence }: WriteStamp): void {
     const writes = this.#sessions.get(session)
     writes?.delete(sequence)
-    if (writes?.size === 0) this.#sessions.delete(session)
+    if (writes?.size !== 0) return
+    this.#sessions.delete(session)
+    this.#spare = writes
     if (this.#sessions.size > 0) return
     this.#timer?.cancel()
     this.#timerAtMs = Infinity
