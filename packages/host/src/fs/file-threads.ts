@@ -243,11 +243,11 @@ export class FileThreads {
 
 function give(thread: Thread, job: Job): void {
   const { worker, cell } = thread
-  const [name, descriptor] = job.message
+  const isSync = job.message[0] === 'fdatasync'
   thread.job = job
-  if (name === 'fdatasync') Atomics.store(cell, 1, descriptor as number)
+  if (isSync) Atomics.store(cell, 1, job.message[1] as number)
   else worker.postMessage(job.message)
-  Atomics.store(cell, 0, name === 'fdatasync' ? Request.fdatasync : Request.message)
+  Atomics.store(cell, 0, isSync ? Request.fdatasync : Request.message)
   Atomics.notify(cell, 0)
   worker.ref()
 }

@@ -163,8 +163,10 @@ export class WatchedFile {
       this.#contents.set(data)
     }
     this.#size = Math.max(this.#size, position + data.length)
-    if (recent[1].length > 0) recent.reverse()
-    const newest = recent[1]
+    // Reuse the older sample, unless this write has emptied the newer one.
+    const newest = recent[1].length > 0 ? recent[0] : recent[1]
+    if (newest === recent[0]) recent[0] = recent[1]
+    recent[1] = newest
     newest.position = position
     newest.length = Math.min(data.length, SAMPLE_BYTES)
     for (let at = 0; at < newest.length; at++) newest.bytes[at] = data[at] ?? 0
