@@ -3,7 +3,7 @@ import { CONNECTED, errorFields, type Logger, type Meters, type RepairMethod, ty
 import type { ReplicaSeries } from './replica-series.js'
 import type { TransportEvent } from '../net/peer-context.js'
 import type { LateHeartbeats } from './late-heartbeats.js'
-import { MeteredFileSystem, MeteredTransport } from './metered-ports.js'
+import { meteredFileSystem, MeteredTransport } from './metered-ports.js'
 
 const TRANSFER_TEXTS = {
   begun: 'transferring leadership to a member that would be a better leader',
@@ -121,7 +121,7 @@ function logTransport(logger: Logger, event: Exclude<TransportEvent, { type: 'di
 }
 
 export const metersOf = (metrics: ReplicaSeries, clock: Clock, lateHeartbeats?: LateHeartbeats): Meters => ({
-  fileSystem: (inner) => new MeteredFileSystem(inner, clock, metrics),
+  fileSystem: (inner) => meteredFileSystem(inner, clock, metrics),
   transport: (inner) => new MeteredTransport(inner, metrics, lateHeartbeats),
 })
 

@@ -12,7 +12,7 @@ import {
 import { MESSAGE_TYPES, SHARES_COMMANDS } from '@balsa/raft/internal'
 import { describe, expect, it, vi } from 'vitest'
 import { replicaSeries } from './replica-series.js'
-import { MeteredFileSystem, meteredStateMachine, MeteredTransport } from './metered-ports.js'
+import { meteredFileSystem, meteredStateMachine, MeteredTransport } from './metered-ports.js'
 
 const PEER = asMemberId(2)
 
@@ -49,7 +49,7 @@ describe('MeteredTransport', () => {
   })
 })
 
-describe('MeteredFileSystem', () => {
+describe('meteredFileSystem', () => {
   it('counts written bytes, and times only successful syncs', async () => {
     const metrics = replicaSeries()
     const clock = new ManualClock()
@@ -75,7 +75,7 @@ describe('MeteredFileSystem', () => {
       remove: async () => undefined,
       syncDirectory: async () => undefined,
     }
-    const fileSystem = new MeteredFileSystem(inner, clock, metrics)
+    const fileSystem = meteredFileSystem(inner, clock, metrics)
     const handle = await fileSystem.open('/f', 'create')
     handle.write(0, new Uint8Array(10))
     await handle.datasync()

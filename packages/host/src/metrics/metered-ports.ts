@@ -107,91 +107,38 @@ export class MeteredTransport implements Transport {
   }
 }
 
-class MeteredFile implements FileHandle {
-  readonly #inner: FileHandle
-  readonly #clock: Clock
-  readonly #metrics: PortMetrics
-  readonly #written: { value: number }
-
-  constructor(inner: FileHandle, clock: Clock, metrics: PortMetrics) {
-    this.#inner = inner
-    this.#clock = clock
-    this.#metrics = metrics
-    this.#written = metrics.writtenBytes.series({})
-  }
-
-  get path(): string {
-    return this.#inner.path
-  }
-
-  size(): Promise<number> {
-    return this.#inner.size()
-  }
-
-  read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
-    return this.#inner.read(position, length, memory)
-  }
-
-  write(position: number, data: Uint8Array): void {
-    this.#inner.write(position, data)
-    this.#written.value += data.length
-  }
-
-  datasync(): Promise<void> | null {
-    const startMs = this.#clock.now()
-    const done = (): void => this.#metrics.syncDuration.observe((this.#clock.now() - startMs) / 1000)
-    const synced = this.#inner.datasync()
-    if (synced !== null) return synced.then(done)
-    done()
-    return null
-  }
-
-  truncate(size: number): Promise<void> {
-    return this.#inner.truncate(size)
-  }
-
-  close(): Promise<void> {
-    return this.#inner.close()
+function meteredFile(inner: FileHandle, clock: Clock, metrics: PortMetrics): FileHandle {
+  const written = metrics.writtenBytes.series({})
+  return {
+    path: inner.path,
+    size: () => inner.size(),
+    read: (position, length, memory) => inner.read(position, length, memory),
+    write: (position, data) => {
+      inner.write(position, data)
+      written.value += data.length
+    },
+    datasync: () => {
+      const startMs = clock.now()
+      const done = (): void => metrics.syncDuration.observe((clock.now() - startMs) / 1000)
+      const synced = inner.datasync()
+      if (synced !== null) return synced.then(done)
+      done()
+      return null
+    },
+    truncate: (size) => inner.truncate(size),
+    close: () => inner.close(),
   }
 }
 
-export class MeteredFileSystem implements FileSystem {
-  readonly #inner: FileSystem
-  readonly #clock: Clock
-  readonly #metrics: PortMetrics
-
-  constructor(inner: FileSystem, clock: Clock, metrics: PortMetrics) {
-    this.#inner = inner
-    this.#clock = clock
-    this.#metrics = metrics
-  }
-
-  async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
-    return new MeteredFile(await this.#inner.open(path, mode), this.#clock, this.#metrics)
-  }
-
-  list(directory: string): Promise<readonly string[]> {
-    return this.#inner.list(directory)
-  }
-
-  exists(path: string): Promise<boolean> {
-    return this.#inner.exists(path)
-  }
-
-  makeDirectory(directory: string): Promise<void> {
-    return this.#inner.makeDirectory(directory)
-  }
-
-  rename(from: string, to: string): Promise<void> {
-    return this.#inner.rename(from, to)
-  }
-
-  remove(path: string): Promise<void> {
-    return this.#inner.remove(path)
-  }
-
-  syncDirectory(directory: string): Promise<void> {
-    return this.#inner.syncDirectory(directory)
+export function meteredFileSystem(inner: FileSystem, clock: Clock, metrics: PortMetrics): FileSystem {
+  return {
+    open: async (path, mode) => meteredFile(await inner.open(path, mode), clock, metrics),
+    list: (directory) => inner.list(directory),
+    exists: (path) => inner.exists(path),
+    makeDirectory: (directory) => inner.makeDirectory(directory),
+    rename: (from, to) => inner.rename(from, to),
+    remove: (path) => inner.remove(path),
+    syncDirectory: (directory) => inner.syncDirectory(directory),
   }
 }
 
