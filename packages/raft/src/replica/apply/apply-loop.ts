@@ -4,8 +4,7 @@ import type { Clock } from '../../ports/clock.js'
 import type { AppliedCommand, StateMachine } from '../../ports/state-machine.js'
 import { requireSessionSupport } from '../sessions/session-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../../base/types.js'
-import { appliedCopy, appliedView } from '../command-copies.js'
-import { asIndex, EntryType, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
+import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
 import type { ConsensusCore } from '../consensus-core.js'
 import { isVersionMark, MachineVersion } from '../versions/machine-version.js'
 import { isOnDisk } from './disk-machine.js'
@@ -105,7 +104,7 @@ export class ApplyLoop<Result> {
   readonly #forwarded: ForwardedCommands<Result> | undefined
   readonly #limits: ApplyLimits
   readonly #hooks: ApplyHooks
-  readonly #toApplied: (entry: Entry) => AppliedCommand
+  readonly #copiesCommands: boolean
 
   #position: LogPosition
   #before: LogPosition | null = null
@@ -144,7 +143,7 @@ export class ApplyLoop<Result> {
   }) {
     this.version = options.version ?? new MachineVersion()
     this.#core = options.core
-    this.#toApplied = options.copiesCommands === false ? appliedView : appliedCopy
+    this.#copiesCommands = options.copiesCommands ?? true
     this.#storage = options.storage
     this.#machine = options.machine
     this.#clock = options.clock
@@ -359,6 +358,12 @@ export class ApplyLoop<Result> {
     } catch (error) {
       throw machineFailure('apply', error)
     }
+  }
+
+  readonly #toApplied = ({ index, term, timeMs, payload }: Entry): AppliedCommand => {
+    // Each copy (command-copies.ts) has its own buffer. A shared one would stay in memory for a single kept command, and be emptied by a
+    // transfer. Without a copy, the leader may hold the caller's Buffer, but all state machines must see the same type.
+    return { index, term, timeMs, command: this.#copiesCommands ? new Uint8Array(payload) : plainBytes(payload) }
   }
 
   readonly #isTimeUp = (): boolean => (this.#wasTimeUp ||= this.#clock.now() >= this.#calledAtMs + this.#limits.maxApplyMs)
