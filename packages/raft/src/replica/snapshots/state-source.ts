@@ -1,13 +1,11 @@
 /** Streams the applied state of a running member to peers that repair theirs (fetch.ts). It works in any role and writes no file. */
 import { BalsaError, ByteWriter } from '@balsa/util/internal'
-import type { Input } from '../../core/effects.js'
 import type { SnapshotDescription } from '../../log/storage.js'
 import type { Clock, Random, Timer } from '../../ports/clock.js'
 import type { StateMachine } from '../../ports/state-machine.js'
-import type { ApplyLoop } from '../apply/apply-loop.js'
 import { SnapshotError } from '../apply/machine-failure.js'
 import type { ConsensusCore } from '../consensus-core.js'
-import type { PeerCalls } from '../peers/peer-calls.js'
+import type { Driver } from '../driver.js'
 import { RateLimiter } from './rate-limiter.js'
 import type { MemberId } from '../../base/types.js'
 import { drawNonce, decodeStateRequest, encodeStateChunk, STATE_CHUNK_BYTES, STATE_METHOD, type StateRequest } from './state-messages.js'
@@ -21,13 +19,7 @@ interface SourceParts {
   readonly options: { readonly limits: { readonly snapshotBytesPerSecond: number } }
 }
 
-interface SourceDriver {
-  readonly calls: PeerCalls
-  readonly applyLoop: Pick<ApplyLoop<unknown>, 'appliedIndex' | 'whenIdle'>
-  input(input: Input): void
-  fail(error: unknown): void
-  snapshotFailed(error: BalsaError): void
-}
+type SourceDriver = Pick<Driver, 'calls' | 'applyLoop' | 'input' | 'fail' | 'snapshotFailed'>
 
 type Chunks = AsyncGenerator<Uint8Array, void, undefined>
 
