@@ -168,8 +168,9 @@ export class WatchedFile {
     if (newest === recent[0]) recent[0] = recent[1]
     recent[1] = newest
     newest.position = position
-    newest.length = Math.min(data.length, SAMPLE_BYTES)
-    for (let at = 0; at < newest.length; at++) newest.bytes[at] = data[at] ?? 0
+    const length = Math.min(data.length, SAMPLE_BYTES)
+    for (let at = 0; at < length; at++) newest.bytes[at] = data[at] ?? 0
+    newest.length = length
   }
 
   /** Returns what another program has done to the file, if anything. */
