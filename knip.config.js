@@ -49,7 +49,7 @@ export default {
         'tests/release/workloads/{measure,measure-busy,measure-hopeless,measure-steady}.mjs',
         'tests/process/hung-disk-program.mjs',
         'tests/process/takeover-worker.mjs',
-        'bench/cost/run.ts',
+        'bench/cost/{quick-run,run}.ts',
         'bench/load/app-calls.ts',
         'bench/load/job-app.ts',
         'bench/load/{groups-member,replica-member,single-app}.ts',

@@ -9,6 +9,12 @@ export function add(counts: Counts, name: string, amount: number): void {
 
 export const totalOf = (counts: Counts): number => Object.values(counts).reduce((sum, amount) => sum + amount, 0)
 
+export function minus(counts: Counts, other: Counts): Counts {
+  const differences = { ...counts }
+  for (const [name, amount] of Object.entries(other)) add(differences, name, -amount)
+  return differences
+}
+
 export const dividedBy = (counts: Counts, divisor: number): Counts =>
   Object.fromEntries(Object.entries(counts).map(([name, amount]) => [name, amount / divisor]))
 

@@ -6,7 +6,10 @@ import type * as Balsa from 'balsa'
 import { freePorts, HOST } from '../../tests/support/ports.mjs'
 import type { Load } from './loads.ts'
 
-export interface Setting extends Load {
+export interface Setting {
+  readonly members: number
+  /** How many keys or users the calls of a store are spread over. */
+  readonly keys: number
   /** The built checkout. */
   readonly from: string
   /** An empty directory for the members' data. */
@@ -15,18 +18,20 @@ export interface Setting extends Load {
   readonly isOneThread: boolean
 }
 
+/** Makes the call with this number. The numbers count up from 0. */
+export type Call = (number: number) => Promise<unknown>
+
 export interface Deployment {
-  /** Makes the call with this number. The numbers count up from 0. */
-  readonly call: (number: number) => Promise<unknown>
+  /** Writes what a load needs, and returns its call. */
+  prepare(load: Load): Call | Promise<Call>
   /** The processes that run the members. */
   readonly pids: readonly number[]
 }
 
-export const KEYS = 2000
 export const VALUE = 'x'.repeat(256)
 
 /** Visits all of `count` items in a scattered order. */
-export const scattered = (number: number, count = KEYS): number => (number * 7919) % count
+export const scattered = (number: number, count: number): number => (number * 7919) % count
 
 /** Returns the items in rotation. */
 export const itemFor = <Item>(items: readonly Item[], number: number): Item => items[number % items.length] as Item
@@ -49,7 +54,7 @@ export function startProcess(args: readonly string[]): number {
 }
 
 /** Makes the calls from `first` up to `first + count`, with `callers` of them in flight. */
-export async function repeat(call: Deployment['call'], callers: number, count: number, first = 0): Promise<void> {
+export async function repeat(call: Call, callers: number, count: number, first = 0): Promise<void> {
   let next = first
   const loop = async () => {
     while (next < first + count) await call(next++)

@@ -6,12 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { Compare_CompareTarget, decodeTxnResponse, encodePutRequest, encodeRangeRequest, encodeTxnRequest } from '@balsa/proto/etcdserverpb'
 import { HOST, pickPorts } from '../../tests/support/ports.mjs'
-import { type Deployment, itemFor, KEYS, repeat, scattered, type Setting, startProcess, VALUE } from './deployment.ts'
+import { type Call, type Deployment, itemFor, repeat, scattered, type Setting, startProcess, VALUE } from './deployment.ts'
 import { framed, GrpcCaller } from './grpc-caller.ts'
-import type { WorkName } from './loads.ts'
+import type { Load, WorkName } from './loads.ts'
 
 type Send = (number: number, ...request: Parameters<GrpcCaller['call']>) => Promise<void>
 
+const KEYS = 2000
 const PUTS_IN_TRANSACTION = 100
 const KEYS_IN_LIST = 500
 const RETRY_MS = 50
@@ -30,16 +31,16 @@ const transactions = listOf(KEYS / PUTS_IN_TRANSACTION, (first) => {
 })
 
 /** The requests are encoded beforehand, so that a call costs the client little. */
-function inRotation(send: Send, messages: readonly Uint8Array[]): Deployment['call'] {
+function inRotation(send: Send, messages: readonly Uint8Array[]): Call {
   const requests = messages.map(framed)
   return (number) => send(number, itemFor(requests, number))
 }
 
 /** Writes a key if it still has the revision of the last write, as Kubernetes does. */
-function compareAndSwap(send: Send): Deployment['call'] {
-  const objects = listOf(KEYS, (at) => ({ key: Buffer.from(`/objects/${at}`), modRevision: 0 }))
+function compareAndSwap(send: Send, { callers }: Load): Call {
+  const objects = listOf(KEYS, (at) => ({ key: Buffer.from(`/objects/${callers}/${at}`), modRevision: 0 }))
   return (number) => {
-    const object = itemFor(objects, scattered(number))
+    const object = itemFor(objects, scattered(number, KEYS))
     const { key, modRevision } = object
     const compare = [{ key, target: Compare_CompareTarget.MOD, targetUnion: { case: 'modRevision', value: modRevision } } as const]
     const request = encodeTxnRequest({ compare, success: [putOf(key)], failure: [getOf(key)] })
@@ -51,10 +52,10 @@ function compareAndSwap(send: Send): Deployment['call'] {
   }
 }
 
-const putAt = (at: number) => encodePutRequest({ key: keyAt(scattered(at)), value })
+const putAt = (at: number) => encodePutRequest({ key: keyAt(scattered(at, KEYS)), value })
 const listAt = (at: number) => encodeRangeRequest({ key: keyAt(at * KEYS_IN_LIST), rangeEnd: keyAt((at + 1) * KEYS_IN_LIST) })
 
-const CALLS: Partial<Record<WorkName, { method: string; prepare: (send: Send) => Deployment['call'] }>> = {
+const CALLS: Partial<Record<WorkName, { method: string; prepare: (send: Send, load: Load) => Call }>> = {
   'etcd-put': { method: 'Put', prepare: (send) => inRotation(send, listOf(KEYS, putAt)) },
   'etcd-cas': { method: 'Txn', prepare: compareAndSwap },
   'etcd-txn': { method: 'Txn', prepare: (send) => inRotation(send, transactions) },
@@ -92,8 +93,6 @@ function startDaemon({ from, isOneThread }: Setting, name: string, flags: readon
 }
 
 export async function deployEtcd(setting: Setting): Promise<Deployment> {
-  const work = CALLS[setting.work]
-  if (work === undefined) throw new Error(`${setting.work} is not a call of etcd's API`)
   const members = await Promise.all(listOf(setting.members, async (at) => ({ name: `m${at}`, ...(await pickPorts()) })))
   const urlOf = (port: number) => `http://${HOST}:${port}`
   const pids = new Set<number>()
@@ -126,5 +125,12 @@ export async function deployEtcd(setting: Setting): Promise<Deployment> {
   }
   const fill = inRotation(await senderTo('Txn'), transactions)
   await repeat((number) => eventually(() => fill(number)), 1, transactions.length)
-  return { call: work.prepare(await senderTo(work.method)), pids: [...pids] }
+  return {
+    pids: [...pids],
+    async prepare(load) {
+      const call = CALLS[load.work]
+      if (call === undefined) throw new Error(`${load.work} is not a call of etcd's API`)
+      return call.prepare(await senderTo(call.method), load)
+    },
+  }
 }

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import type { HeapProfiler } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
 import { getPriority } from 'node:os'
-import { getHeapStatistics } from 'node:v8'
+import { GCProfiler, getHeapStatistics } from 'node:v8'
 import { add, type Counts, functionName } from './counts.ts'
 
 /** `pids` are the processes that run the members. */
@@ -12,20 +12,33 @@ type Meter = (work: () => Promise<void>, pids: readonly number[]) => Promise<Cou
 
 const SAMPLE_BYTES = 4096
 
-/** Valgrind writes the counts when the process ends. It runs the warm-up without instrumentation, which is several times faster. */
+/** The start of the names of valgrind's files. */
+export const PROFILE = 'profile'
+let profiles = 0
+
+/** Returns the name of valgrind's file as its key. The warm-up runs without instrumentation, which is several times faster. */
 const instructions: Meter = async (work) => {
-  const instrument = (state: string) => execFileSync('callgrind_control', ['-i', state, String(process.pid)], { stdio: 'ignore' })
-  instrument('on')
+  const control = (option: string) => execFileSync('callgrind_control', [option, String(process.pid)], { stdio: 'ignore' })
+  if (profiles === 0) control('--instr=on')
+  control('--zero')
   await work()
-  instrument('off')
-  return { pid: process.pid }
+  control('--dump')
+  return { [`${PROFILE}.${++profiles}`]: 1 }
 }
 
-/** The bytes on V8's heap. The contents of large buffers are not on it. */
+/**
+ * The growth of V8's heap, plus what the collector has freed. V8's `total_allocated_bytes` can be off by 200 KB. The contents of buffers
+ * above 64 bytes are not on the heap.
+ */
 const bytes: Meter = async (work) => {
-  const before = getHeapStatistics().total_allocated_bytes
+  const profiler = new GCProfiler()
+  profiler.start()
+  const before = getHeapStatistics().used_heap_size
   await work()
-  return { bytes: getHeapStatistics().total_allocated_bytes - before }
+  let total = getHeapStatistics().used_heap_size - before
+  for (const { beforeGC, afterGC } of profiler.stop().statistics)
+    total += beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize
+  return { bytes: total }
 }
 
 /** Samples the heap's bytes by function. What a built-in function allocates counts for its caller. */

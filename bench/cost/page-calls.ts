@@ -4,10 +4,10 @@ import type { Request } from 'express'
 import type { SessionData } from 'express-session'
 import type * as Limits from '../../packages/balsa/src/express-rate-limit.ts'
 import type * as Sessions from '../../packages/balsa/src/express-session.ts'
-import { type Deployment, itemFor, KEYS, repeat, requireFrom, scattered, type Setting, VALUE } from './deployment.ts'
+import { type Call, itemFor, repeat, requireFrom, scattered, type Setting, VALUE } from './deployment.ts'
 
 const HOUR_MS = 3_600_000
-const PRODUCTS = 500
+const USERS_PER_PRODUCT = 4
 /** One page in this many changes its session. The others renew it. */
 const PAGES_PER_CHANGE = 10
 
@@ -19,22 +19,23 @@ function instanceOn(store: Store, from: string) {
   return { limits, sessions: new ExpressSessionStore(store), cache: store.namespace('cache/').json() }
 }
 
-export async function page(stores: readonly Store[], { from }: Setting): Promise<Deployment['call']> {
+export async function page(stores: readonly Store[], { from, keys: users }: Setting): Promise<Call> {
   const instances = stores.map((store) => instanceOn(store, from))
   const first = itemFor(instances, 0)
+  const products = Math.ceil(users / USERS_PER_PRODUCT)
   const cookie = { originalMaxAge: HOUR_MS, expires: new Date(Date.now() + HOUR_MS), httpOnly: true, path: '/' }
-  await repeat((at) => first.sessions.set(`u${at}`, { cookie, profile: VALUE } as SessionData), PRODUCTS, KEYS)
-  await repeat((at) => first.cache.put(String(at), { description: VALUE.repeat(4) }, { ttlMs: HOUR_MS }), PRODUCTS, PRODUCTS)
+  await repeat((at) => first.sessions.set(`u${at}`, { cookie, profile: VALUE } as SessionData), users, users)
+  await repeat((at) => first.cache.put(String(at), { description: VALUE.repeat(4) }, { ttlMs: HOUR_MS }), products, products)
 
   return async (number) => {
     const { limits, sessions, cache } = itemFor(instances, number)
-    const id = `u${scattered(number)}`
+    const id = `u${scattered(number, users)}`
     await limits.increment(id)
     const stored = await sessions.get(id)
     if (!stored) throw new Error(`the session ${id} is missing`)
     // These are the steps of express-session's middleware.
     const session = sessions.createSession({ sessionID: id, sessionStore: sessions } as unknown as Request, stored)
-    await cache.get(String(scattered(number, PRODUCTS)))
+    await cache.get(String(scattered(number, products)))
     session.touch()
     await (number % PAGES_PER_CHANGE === 0 ? sessions.set(id, Object.assign(session, { cart: [number] })) : sessions.touch(id, session))
   }

@@ -6,7 +6,7 @@ import { balsaOf, type Deployment, pickMembers, type Setting, startProcess, VALU
 const ELECTION_MS = 60_000
 const LEADER = 'm0'
 
-export async function deployReplica({ from, directory, work, members: count, isOneThread }: Setting): Promise<Deployment> {
+export async function deployReplica({ from, directory, members: count, isOneThread }: Setting): Promise<Deployment> {
   const members = await pickMembers(count)
   const options = { members, insecure: true, core: { electionTimeoutMs: 1000 } }
   const open = (id: string) => balsaOf(from).Replica.open({ ...options, id, dataDir: join(directory, id), stateMachine: byteCounter() })
@@ -21,5 +21,5 @@ export async function deployReplica({ from, directory, work, members: count, isO
   await replica.waitFor('caught-up', { timeoutMs: ELECTION_MS })
   if (replica.role !== 'leader') await replica.transferLeadership(LEADER, { timeoutMs: ELECTION_MS })
   const command = new TextEncoder().encode(VALUE)
-  return { call: work === 'replica-read' ? () => replica.read(null) : () => replica.propose(command), pids }
+  return { pids, prepare: ({ work }) => (work === 'replica-read' ? () => replica.read(null) : () => replica.propose(command)) }
 }

@@ -1,5 +1,5 @@
 /** Formats the counts of bench/cost.ts. Wherever a list of two is given, the second is of the other build. */
-import { add, type Counts } from './counts.ts'
+import { add, type Counts, minus } from './counts.ts'
 
 const LONGEST_NAME = 110
 
@@ -21,7 +21,9 @@ function withoutPlaces(counts: Counts): Counts {
 }
 
 function largest(counts: Counts, top: number): string[] {
-  const sorted = Object.entries(counts).sort(([, a], [, b]) => Math.abs(b) - Math.abs(a))
+  const sorted = Object.entries(counts)
+    .filter(([, amount]) => amount !== 0)
+    .sort(([, a], [, b]) => Math.abs(b) - Math.abs(a))
   return sorted.slice(0, top).map(([name, amount]) => `${format(amount).padStart(10)}  ${name.slice(0, LONGEST_NAME)}`)
 }
 
@@ -29,7 +31,6 @@ function largest(counts: Counts, top: number): string[] {
 export function attribution(title: string, [own = {}, other]: readonly Counts[], top: number): string {
   const lines = ['', `${title}:`, ...largest(own, top)]
   if (other === undefined) return lines.join('\n')
-  const differences = withoutPlaces(own)
-  for (const [name, amount] of Object.entries(withoutPlaces(other))) add(differences, name, -amount)
+  const differences = minus(withoutPlaces(own), withoutPlaces(other))
   return [...lines, '', `${title}, minus those of the other build:`, ...largest(differences, top)].join('\n')
 }

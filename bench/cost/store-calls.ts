@@ -1,31 +1,26 @@
 /** The calls through `openStore`. In a cluster, they go to the members in rotation, so it does not matter which one leads. */
 import { join } from 'node:path'
 import type { Store } from 'balsa'
-import { balsaOf, type Deployment, itemFor, KEYS, pickMembers, repeat, scattered, type Setting, VALUE } from './deployment.ts'
-import type { WorkName } from './loads.ts'
+import { balsaOf, type Call, type Deployment, itemFor, pickMembers, repeat, scattered, type Setting, VALUE } from './deployment.ts'
+import { type Load, type WorkName } from './loads.ts'
 import { page } from './page-calls.ts'
 
-type Call = Deployment['call']
-/** Writes what the call needs, and returns it. */
-type Prepare = (stores: readonly Store[], setting: Setting) => Call | Promise<Call>
+type Prepare = (stores: readonly Store[], load: Load & Setting) => Call | Promise<Call>
 
 const HOUR_MS = 3_600_000
-const KEY_NAMES = Array.from({ length: KEYS }, (_, at) => `key/${at}`)
 
+type KeyCall = (store: Store, key: string) => Promise<unknown>
+
+const put: KeyCall = (store, key) => store.put(key, VALUE)
+const ttl: KeyCall = (store, key) => store.put(key, VALUE, { ttlMs: HOUR_MS })
+
+/** Each work has keys of its own. `fill` is called on each of them first. */
 const onKeys =
-  (call: (store: Store, key: string) => Promise<unknown>) =>
-  (stores: readonly Store[]): Call =>
-  (number) =>
-    call(itemFor(stores, number), itemFor(KEY_NAMES, scattered(number)))
-
-const put = onKeys((store, key) => store.put(key, VALUE))
-const ttl = onKeys((store, key) => store.put(key, VALUE, { ttlMs: HOUR_MS }))
-
-const after =
-  (fill: typeof put, prepare: typeof put): Prepare =>
-  async (stores) => {
-    await repeat(fill(stores), 500, KEYS)
-    return prepare(stores)
+  (call: KeyCall, fill?: KeyCall): Prepare =>
+  async (stores, { work, keys: count }) => {
+    const keys = Array.from({ length: count }, (_, at) => `${work}/${at}`)
+    if (fill !== undefined) await repeat((at) => fill(itemFor(stores, 0), itemFor(keys, at)), count, count)
+    return (number) => call(itemFor(stores, number), itemFor(keys, scattered(number, count)))
   }
 
 /** Lets a call wait until its message or job has arrived. */
@@ -41,9 +36,9 @@ function arrivals() {
 }
 
 /** A call lasts until the one subscriber has the message. */
-async function message(stores: readonly Store[]): Promise<Call> {
+async function message(stores: readonly Store[], load: Load): Promise<Call> {
   const arrived = arrivals()
-  const channels = stores.map((store) => store.channel<{ number: number; text: string }>('messages'))
+  const channels = stores.map((store) => store.channel<{ number: number; text: string }>(`messages-${load.callers}`))
   const messages = await itemFor(channels, 0).subscribe()
   void (async () => {
     for await (const { number } of messages) arrived.report(number)
@@ -52,25 +47,19 @@ async function message(stores: readonly Store[]): Promise<Call> {
 }
 
 /** A call adds a job, and lasts until a handler runs it. Each member has a worker. */
-function job(stores: readonly Store[], { callers }: Setting): Call {
+function job(stores: readonly Store[], load: Load): Call {
   const arrived = arrivals()
-  const queues = stores.map((store) => store.queue<{ number: number; text: string }>('jobs'))
-  for (const queue of queues) queue.work(({ data }) => arrived.report(data.number), { concurrency: callers })
+  const queues = stores.map((store) => store.queue<{ number: number; text: string }>(`jobs-${load.callers}`))
+  for (const queue of queues) queue.work(({ data }) => arrived.report(data.number), { concurrency: load.callers })
   return (number) => Promise.all([arrived.of(number), itemFor(queues, number).add({ number, text: VALUE })])
 }
 
 const CALLS: Partial<Record<WorkName, Prepare>> = {
-  put,
-  ttl,
+  put: onKeys(put),
+  ttl: onKeys(ttl),
   hit: onKeys((store, key) => store.increment(key, 1, { windowMs: HOUR_MS })),
-  touch: after(
-    ttl,
-    onKeys((store, key) => store.touch(key, HOUR_MS)),
-  ),
-  get: after(
-    put,
-    onKeys((store, key) => store.get(key)),
-  ),
+  touch: onKeys((store, key) => store.touch(key, HOUR_MS), ttl),
+  get: onKeys((store, key) => store.get(key), put),
   message,
   lock: onKeys(async (store, key) => (await store.lock(key, { ttlMs: 10_000 })).release()),
   job,
@@ -86,7 +75,13 @@ async function openStores({ from, directory, members: count, isOneThread }: Sett
 }
 
 export async function deployStore(setting: Setting): Promise<Deployment> {
-  const prepare = CALLS[setting.work]
-  if (prepare === undefined) throw new Error(`${setting.work} is not a call of a store`)
-  return { call: await prepare(await openStores(setting), setting), pids: [process.pid] }
+  const stores = await openStores(setting)
+  return {
+    pids: [process.pid],
+    prepare(load) {
+      const prepare = CALLS[load.work]
+      if (prepare === undefined) throw new Error(`${load.work} is not a call of a store`)
+      return prepare(stores, { ...setting, ...load })
+    },
+  }
 }

@@ -1,0 +1,39 @@
+/**
+ * The process that counts the allocations of many loads on one deployment, with few calls. Its argument is a `QuickRun`, and its last line
+ * of output has the bytes of one call for each load.
+ */
+import { writeSync } from 'node:fs'
+import { median } from '../load/median.ts'
+import type { Counts } from './counts.ts'
+import { type Load, nameOf, type Work, WORKS } from './loads.ts'
+import { METERS } from './meters.ts'
+import { callerOf, start } from './start.ts'
+
+export interface QuickRun {
+  readonly from: string
+  readonly directory: string
+  readonly through: Work['through']
+  readonly members: number
+  readonly loads: readonly Load[]
+}
+
+const KEYS = 128
+/** After a warm-up, the median of the turns leaves out what happens rarely, such as a checkpoint. */
+const TURNS = 3
+
+/** A lone caller visits each member equally often, and makes whole cycles of pages. */
+const callsInTurn = ({ work, callers }: Load) => (callers > 1 ? 2 * callers : WORKS[work].weight > 10 ? 3 : 30)
+
+const run: QuickRun = JSON.parse(process.argv[2] ?? '')
+const deployment = await start(run.through, { ...run, keys: KEYS, isOneThread: true })
+const bytesOfCall: Counts = {}
+for (const load of run.loads) {
+  const makeCalls = await callerOf(deployment, load)
+  const calls = callsInTurn(load)
+  await makeCalls(calls)
+  const turns: number[] = []
+  while (turns.length < TURNS) turns.push((await METERS.bytes.count(() => makeCalls(calls), deployment.pids))['bytes'] ?? Number.NaN)
+  bytesOfCall[nameOf(load)] = median(turns) / calls
+}
+writeSync(1, `${JSON.stringify(bytesOfCall)}\n`)
+process.exit()
