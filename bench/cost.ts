@@ -1,13 +1,22 @@
 /**
  * npm run bench -- cost [options]
  *
- * Counts what one call costs. Unlike a time, a count repeats on a busy machine. Instructions need valgrind.
+ * Counts what one call costs all members and its caller, with values of 256 bytes. Needs Linux, and Debian's valgrind and strace.
  *
- *   --only LIST    loads as WORK:CALLERS or WORK:CALLERS:3 for three members (put:64)
- *   --count LIST   any of instructions and bytes
- *   --top N        also list the N functions that cost the most (0)
+ * Instructions, allocated bytes and bytes to disk are counted on virtual time, with the real bundle, engine, files and sockets, and all
+ * members on one thread. So they repeat on a busy machine. They include the writes' checkpoint, but not what an idle member costs.
+ * The instructions of V8's collector and compiler have columns of their own, and the kernel's are not counted. System calls and wake-ups
+ * are counted on the real clock, with the threads and processes of production, and vary with the machine's load.
+ *
+ *   --only LIST    loads as WORK:CALLERS, or WORK:CALLERS:3 for three members (put:64). A bare WORK has 1 and 64 callers on one
+ *                  and three members, and all has every WORK. Through openStore, WORK is put, ttl (a put with one), hit (an increment
+ *                  in a window), touch, get, message (until it is back), lock (and its release), job (until it runs) or page (the
+ *                  store's calls for a page of bench -- web). Through balsad it is etcd-put, etcd-cas, etcd-txn (of 100 puts) or
+ *                  etcd-list (of 500 keys). For a Replica it is replica-write or replica-read
+ *   --count LIST   some of instructions (needs valgrind, and takes minutes), bytes, syscalls (needs strace), wakeups and disk
+ *   --top N        also list the N functions, system calls or threads that cost the most (0)
  *   --beside DIR   count another built checkout too. A cell is then: this build / that one = ratio
- *   --length N     the number of calls, in percent of the usual (100)
+ *   --length N     the number of calls, in percent of the usual (100). Compare only counts of one length
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'

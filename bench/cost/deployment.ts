@@ -28,6 +28,8 @@ export interface Deployment {
   readonly pids: readonly number[]
 }
 
+/** The first of `pickMembers`. What a call costs can depend on who leads, so an election must not decide it. */
+export const LEADER = 'm0'
 export const VALUE = 'x'.repeat(256)
 
 /** Visits all of `count` items in a scattered order. */

@@ -3,7 +3,6 @@
  * of output has the bytes of one call for each load.
  */
 import { writeSync } from 'node:fs'
-import { median } from '../load/median.ts'
 import type { Counts } from './counts.ts'
 import { type Load, nameOf, type Work, WORKS } from './loads.ts'
 import { METERS } from './meters.ts'
@@ -18,7 +17,7 @@ export interface QuickRun {
 }
 
 const KEYS = 128
-/** After a warm-up, the median of the turns leaves out what happens rarely, such as a checkpoint. */
+/** After a warm-up, the cheapest turn counts. That leaves out checkpoints, which a turn would include only by chance. */
 const TURNS = 3
 
 /** A lone caller visits each member equally often, and makes whole cycles of pages. */
@@ -33,7 +32,7 @@ for (const load of run.loads) {
   await makeCalls(calls)
   const turns: number[] = []
   while (turns.length < TURNS) turns.push((await METERS.bytes.count(() => makeCalls(calls), deployment.pids))['bytes'] ?? Number.NaN)
-  bytesOfCall[nameOf(load)] = median(turns) / calls
+  bytesOfCall[nameOf(load)] = Math.min(...turns) / calls
 }
 writeSync(1, `${JSON.stringify(bytesOfCall)}\n`)
 process.exit()

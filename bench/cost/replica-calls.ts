@@ -1,10 +1,9 @@
 /** A `Replica`'s calls, at the leader. The members are those of bench/raft.ts. */
 import { join } from 'node:path'
 import { byteCounter } from '../load/byte-counter.ts'
-import { balsaOf, type Deployment, pickMembers, type Setting, startProcess, VALUE } from './deployment.ts'
+import { balsaOf, type Deployment, LEADER, pickMembers, type Setting, startProcess, VALUE } from './deployment.ts'
 
 const ELECTION_MS = 60_000
-const LEADER = 'm0'
 
 export async function deployReplica({ from, directory, members: count, isOneThread }: Setting): Promise<Deployment> {
   const members = await pickMembers(count)

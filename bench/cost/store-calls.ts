@@ -1,7 +1,7 @@
-/** The calls through `openStore`. In a cluster, they go to the members in rotation, so it does not matter which one leads. */
+/** The calls through `openStore`. In a cluster, they go to the members in rotation. */
 import { join } from 'node:path'
 import type { Store } from 'balsa'
-import { balsaOf, type Call, type Deployment, itemFor, pickMembers, repeat, scattered, type Setting, VALUE } from './deployment.ts'
+import { balsaOf, type Call, type Deployment, itemFor, LEADER, pickMembers, repeat, scattered, type Setting, VALUE } from './deployment.ts'
 import { type Load, type WorkName } from './loads.ts'
 import { page } from './page-calls.ts'
 
@@ -35,7 +35,7 @@ function arrivals() {
   }
 }
 
-/** A call lasts until the one subscriber has the message. */
+/** A call lasts until the one subscriber, at the leader, has the message. */
 async function message(stores: readonly Store[], load: Load): Promise<Call> {
   const arrived = arrivals()
   const channels = stores.map((store) => store.channel<{ number: number; text: string }>(`messages-${load.callers}`))
@@ -71,7 +71,10 @@ async function openStores({ from, directory, members: count, isOneThread }: Sett
   if (count === 1) return [await openStore({ dataDir: directory })]
   const members = await pickMembers(count)
   const open = (id: string) => openStore({ id, members, dataDir: join(directory, id), insecure: true, worker: !isOneThread })
-  return Promise.all(Object.keys(members).map(open))
+  const stores = await Promise.all(Object.keys(members).map(open))
+  const first = itemFor(stores, 0)
+  if ((await first.status()).leader !== LEADER) await first.transferLeadership(LEADER)
+  return stores
 }
 
 export async function deployStore(setting: Setting): Promise<Deployment> {
