@@ -1,6 +1,12 @@
 /**
  * `npm run bench [-- NAME ...]`: runs the named benchmarks in bench/, or all, each in its own process. With one NAME, further arguments are
  * passed on to it. Compare only figures of one run: the speed of shared machines changes from minute to minute.
+ *
+ * A new benchmark should:
+ * - let its sides take alternating turns, after a warm-up for the JIT compiler
+ * - give each build a new data directory, because reclamation starts only after many writes
+ * - switch a disk-related setting within one process, because the disk keeps working while a process is paused
+ * - measure watches before a large load, after which a virtual disk may stall for a while
  */
 import { readdirSync } from 'node:fs'
 import { cpus } from 'node:os'

@@ -4,6 +4,8 @@ export interface Work {
   readonly through: 'store' | 'etcd' | 'replica'
   /** About how many puts one call equals. A run of a heavier call makes fewer of them. */
   readonly weight: number
+  /** The virtual time that a call takes, if it does not follow from its weight. */
+  readonly callMs?: number
   readonly isRead?: true
 }
 
@@ -16,7 +18,8 @@ export const WORKS = {
   message: { through: 'store', weight: 1 },
   lock: { through: 'store', weight: 5 },
   job: { through: 'store', weight: 5 },
-  page: { through: 'store', weight: 4 },
+  // At this pace a user returns after more than a second, when the session's renewal is due.
+  page: { through: 'store', weight: 4, callMs: 1 },
   'etcd-put': { through: 'etcd', weight: 1 },
   'etcd-cas': { through: 'etcd', weight: 2 },
   'etcd-txn': { through: 'etcd', weight: 25 },

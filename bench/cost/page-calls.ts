@@ -5,6 +5,7 @@ import type { SessionData } from 'express-session'
 import type * as Limits from '../../packages/balsa/src/express-rate-limit.ts'
 import type * as Sessions from '../../packages/balsa/src/express-session.ts'
 import { type Call, itemFor, repeat, requireFrom, scattered, type Setting, VALUE } from './deployment.ts'
+import type { Load } from './loads.ts'
 
 const HOUR_MS = 3_600_000
 const USERS_PER_PRODUCT = 4
@@ -19,17 +20,19 @@ function instanceOn(store: Store, from: string) {
   return { limits, sessions: new ExpressSessionStore(store), cache: store.namespace('cache/').json() }
 }
 
-export async function page(stores: readonly Store[], { from, keys: users }: Setting): Promise<Call> {
+export async function page(stores: readonly Store[], { from, keys: users, callers }: Load & Setting): Promise<Call> {
   const instances = stores.map((store) => instanceOn(store, from))
   const first = itemFor(instances, 0)
   const products = Math.ceil(users / USERS_PER_PRODUCT)
-  const cookie = { originalMaxAge: HOUR_MS, expires: new Date(Date.now() + HOUR_MS), httpOnly: true, path: '/' }
-  await repeat((at) => first.sessions.set(`u${at}`, { cookie, profile: VALUE } as SessionData), users, users)
+  const idOf = (user: number) => `user-${callers}-${user}`
+  // The sessions are half an hour old, so a user's first page renews one too.
+  const cookie = { originalMaxAge: HOUR_MS, expires: new Date(Date.now() + HOUR_MS / 2), httpOnly: true, path: '/' }
+  await repeat((at) => first.sessions.set(idOf(at), { cookie, profile: VALUE } as SessionData), users, users)
   await repeat((at) => first.cache.put(String(at), { description: VALUE.repeat(4) }, { ttlMs: HOUR_MS }), products, products)
 
   return async (number) => {
     const { limits, sessions, cache } = itemFor(instances, number)
-    const id = `u${scattered(number, users)}`
+    const id = idOf(scattered(number, users))
     await limits.increment(id)
     const stored = await sessions.get(id)
     if (!stored) throw new Error(`the session ${id} is missing`)

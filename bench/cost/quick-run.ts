@@ -16,7 +16,8 @@ export interface QuickRun {
   readonly loads: readonly Load[]
 }
 
-const KEYS = 128
+/** No load makes more calls, so each page has a new user. */
+const KEYS = 512
 /** After a warm-up, the cheapest turn counts. That leaves out checkpoints, which a turn would include only by chance. */
 const TURNS = 3
 

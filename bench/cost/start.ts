@@ -32,7 +32,7 @@ export function start(through: Work['through'], setting: Setting, { skipsFsync =
 /** Returns a function that makes the next `count` calls of a load. */
 export async function callerOf(deployment: Deployment, load: Load): Promise<(count: number) => Promise<void>> {
   const call = await deployment.prepare(load)
-  const callMs = WORKS[load.work].weight * PUT_MS
+  const { weight, callMs = weight * PUT_MS }: Work = WORKS[load.work]
   function timedCall(number: number) {
     passTime(callMs)
     return call(number)

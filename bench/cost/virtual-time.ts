@@ -81,7 +81,7 @@ const clearTimer = (timer?: Timer | null) => timer?.close()
 function sleep(delayMs: number, value?: unknown, { signal }: { signal?: AbortSignal } = {}) {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted()
-    const abort = () => reject(signal?.reason)
+    const abort = () => reject(new DOMException('the wait was aborted', { name: 'AbortError', cause: signal?.reason }))
     signal?.addEventListener('abort', abort, { once: true })
     setTimer(() => {
       signal?.removeEventListener('abort', abort)
