@@ -16,7 +16,14 @@ type In<Given> = Omit<Given, 'directory' | 'meter'> & { readonly scratch: string
 export type Plan = In<Run>
 
 /** With these, V8 compiles and collects on the main thread, and at the same points in each run. */
-const STEADY_V8 = ['--predictable', '--predictable-gc-schedule', '--random-seed=1', '--hash-seed=1']
+const STEADY_V8 = [
+  '--predictable',
+  '--predictable-gc-schedule',
+  '--no-incremental-marking-task',
+  '--no-minor-gc-task',
+  '--random-seed=1',
+  '--hash-seed=1',
+]
 /** Optimized code allocates less, so a count would depend on when V8 has optimized each function. These need no warm-up. */
 const UNOPTIMIZED = ['--no-turbofan', '--no-maglev', '--always-sparkplug']
 const CALLGRIND = ['valgrind', '-q', '--tool=callgrind', '--instr-atstart=no', `--callgrind-out-file=${PROFILE}`]

@@ -10,15 +10,16 @@ const PUT_MS = 0.02
 /** On the run's own clock. */
 const DEADLINE_MS = 900_000
 
-/** The modules load after the clock is replaced. */
 const DEPLOY = {
-  store: async (setting: Setting) => (await import('./store-calls.ts')).deployStore(setting),
-  etcd: async (setting: Setting) => (await import('./etcd-calls.ts')).deployEtcd(setting),
-  replica: async (setting: Setting) => (await import('./replica-calls.ts')).deployReplica(setting),
+  store: async () => (await import('./store-calls.ts')).deployStore,
+  etcd: async () => (await import('./etcd-calls.ts')).deployEtcd,
+  replica: async () => (await import('./replica-calls.ts')).deployReplica,
 }
 
 /** With `isOneThread`, the run is on virtual time. */
-export function start(through: Work['through'], setting: Setting, { skipsFsync = true } = {}): Promise<Deployment> {
+export async function start(through: Work['through'], setting: Setting, { skipsFsync = true } = {}): Promise<Deployment> {
+  // Loading takes real time, so it comes first. These modules load Balsa only when they are called.
+  const deploy = await DEPLOY[through]()
   if (setting.isOneThread) {
     seedRandom()
     startVirtualTime(startSteadyDisk({ skipsFsync }))
@@ -26,7 +27,7 @@ export function start(through: Work['through'], setting: Setting, { skipsFsync =
   setTimeout(() => {
     throw new Error('the run has not finished in time')
   }, DEADLINE_MS)
-  return DEPLOY[through](setting)
+  return deploy(setting)
 }
 
 /** Returns a function that makes the next `count` calls of a load. */
