@@ -25,6 +25,7 @@ export default {
     'cc',
     'go',
     'h2load',
+    'callgrind_control',
     'apt-get',
     'dpkg-deb',
     'etcd',

@@ -83,7 +83,7 @@ export async function countsOf(plan: Plan, meter: Exclude<Run['meter'], 'instruc
   return dividedBy(minus(busy, idle), plan.calls)
 }
 
-/** Returns the bytes that one call of each load allocates without V8's optimizers. That is more than `countsOf` finds, but takes seconds. */
+/** Returns the bytes that one call of each load allocates without V8's optimizers. That is more than `countsOf` finds, but quick. */
 export async function unoptimizedBytesOf(plan: In<QuickRun>): Promise<Counts> {
   using directory = directoryIn(plan.scratch)
   return JSON.parse(await outputOf([process.execPath, ...STEADY_V8, ...UNOPTIMIZED], 'quick-run.ts', directory.path, plan))

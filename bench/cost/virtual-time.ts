@@ -21,7 +21,7 @@ let quietIterations = 0
 /** No timer is due before this time. */
 let earliestMs = Infinity
 
-/** The part of Node's `Timeout` that Balsa uses. Pending timers form a ring, so that setting and clearing one costs as little as in Node. */
+/** The part of Node's `Timeout` that Balsa uses. Pending timers form a ring, so that setting and clearing one is cheap. */
 class Timer {
   static readonly ring = new Timer(() => undefined, Infinity, false)
   previous: Timer = this
