@@ -21,7 +21,7 @@ let quietIterations = 0
 /** No timer is due before this time. */
 let earliestMs = Infinity
 
-/** The part of Node's `Timeout` that Balsa uses. Pending timers form a ring, so that setting and clearing one costs as little as in Node. */
+/** The part of Node's `Timeout` that Balsa uses. Pending timers form a ring, so that setting and clearing one is cheap. */
 class Timer {
   static readonly ring = new Timer(() => undefined, Infinity, false)
   previous: Timer = this
@@ -81,7 +81,7 @@ const clearTimer = (timer?: Timer | null) => timer?.close()
 function sleep(delayMs: number, value?: unknown, { signal }: { signal?: AbortSignal } = {}) {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted()
-    const abort = () => reject(signal?.reason)
+    const abort = () => reject(new DOMException('the wait was aborted', { name: 'AbortError', cause: signal?.reason }))
     signal?.addEventListener('abort', abort, { once: true })
     setTimer(() => {
       signal?.removeEventListener('abort', abort)
