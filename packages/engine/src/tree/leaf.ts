@@ -42,12 +42,15 @@ export class Leaf {
   /** The leaf's buffer. Only the first `length` bytes are in use. */
   bytes: Uint8Array
   length = 0
+  /** For `seek`, which reads three numbers of every entry that it skips. */
+  #view: DataView
   /** The last seek's key and position. Keys often repeat or ascend, and such a seek resumes there. A change before it resets `at` to 0. */
   #lastKey: ByteString = ''
   readonly #last = new Position()
 
   constructor(capacity: number) {
     this.bytes = new Uint8Array(capacity)
+    this.#view = new DataView(this.bytes.buffer)
   }
 
   cellStart(at: number): number {
@@ -74,6 +77,7 @@ export class Leaf {
   /** Finds the position of `key`. Most entries are skipped by their shared prefix length alone, without a comparison of bytes. */
   seek(key: ByteString, position: Position): void {
     const { bytes, length } = this
+    const view = this.#view
     const last = this.#last
     const sharedBefore = last.at === 0 ? -1 : sharedIfAfter(key, this.#lastKey, last.sharedBefore)
     let at = sharedBefore < 0 ? 0 : last.at
@@ -81,8 +85,8 @@ export class Leaf {
     let matched = Math.max(0, sharedBefore)
     let same = 0
     position.isFound = false
-    for (; at < length; at = this.cellEnd(at), index++) {
-      same = u16At(bytes, at)
+    for (; at < length; at += HEADER_BYTES + view.getUint16(at + 2, true) + view.getUint16(at + 4, true), index++) {
+      same = view.getUint16(at, true)
       if (same > matched) continue
       if (same < matched) break
       const base = at + HEADER_BYTES - same
@@ -205,6 +209,7 @@ export class Leaf {
       const larger = new Uint8Array(length + (length >>> 2))
       larger.set(this.bytes)
       this.bytes = larger
+      this.#view = new DataView(larger.buffer)
     }
     if (at + removed < this.length) this.bytes.copyWithin(at + added, at + removed, this.length)
     this.length = length

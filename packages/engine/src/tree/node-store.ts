@@ -7,7 +7,7 @@ import { type Branch, type NodeLink, readBranch, writeBranch } from './node.js'
 
 /** Estimated heap bytes of one child of a branch (link and separator), and of a leaf's wrapper objects. */
 const CHILD_BYTES = 160
-const LEAF_OVERHEAD_BYTES = 256
+const LEAF_OVERHEAD_BYTES = 336
 
 export const memoryOf = ({ node, length }: NodeLink): number =>
   node instanceof Leaf ? node.bytes.length + LEAF_OVERHEAD_BYTES : length + CHILD_BYTES * (node?.children.length ?? 0)
