@@ -2,6 +2,7 @@ import type {
   AdminAnswer,
   ClientQuery,
   ClientQueryAnswer,
+  Command,
   CommandResult,
   GetsQuery,
   KeyRecord,
@@ -19,7 +20,8 @@ import type { READ_AT_ONCE } from '@balsa/raft/internal'
 
 /** A request to the cluster. Retries reuse the same object. */
 export type StoreRequest =
-  | { readonly type: 'write'; readonly command: Uint8Array }
+  /** `source` is what `command` was encoded from. A member on this thread checks that, and need not decode the command twice. */
+  | { readonly type: 'write'; readonly command: Uint8Array; readonly source?: Command }
   | ({ readonly type: 'get'; readonly key: Uint8Array } & ReadMode)
   | ({ readonly type: 'query'; readonly query: ClientQuery } & ReadMode)
   /** The status of the member at `endpoint`, or of the current member if it is null. Network backends only. */

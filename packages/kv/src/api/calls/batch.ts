@@ -8,6 +8,7 @@
  */
 import {
   addsData,
+  type Command,
   type CommandResult,
   encodeCommand,
   MAX_BATCH_WRITES,
@@ -106,17 +107,19 @@ export class Batch extends RetriedRequest {
   /** A retry keeps its bytes, so that a member can merge it with its pending proposal. `mustEncode` updates `firstUnanswered`. */
   send(firstUnanswered: number, mustEncode = false): void {
     invariant(this.sequence >= firstUnanswered && this.#awaited > 0, 'a batch that has ended is not sent again')
-    if (this.#request === null || mustEncode) this.#request = { type: 'write', command: this.#encode(firstUnanswered) }
+    if (this.#request === null || mustEncode) {
+      const source = this.#commandWith(firstUnanswered)
+      this.#request = { type: 'write', command: encodeCommand(source), source }
+    }
     this.attempt(this.#request)
   }
 
-  #encode(firstUnanswered: number): Uint8Array {
+  #commandWith(firstUnanswered: number): Command {
     const { session, sequence } = this
     const stamp = { session: session.id, sequence, firstUnanswered, isOrdered: true }
     const [first] = this.#writes
-    if (first === undefined || this.length > 1)
-      return encodeCommand({ type: 'batch', stamp, writes: this.#writes.map(({ work }) => work.draft) })
-    return encodeCommand({ ...first.work.draft, stamp: Object.assign(stamp, first.link?.send(session, sequence)) })
+    if (first === undefined || this.length > 1) return { type: 'batch', stamp, writes: this.#writes.map(({ work }) => work.draft) }
+    return { ...first.work.draft, stamp: Object.assign(stamp, first.link?.send(session, sequence)) }
   }
 
   withdraw(write: Write): boolean {
