@@ -20,8 +20,8 @@ import type { BalsaError } from '@balsa/raft'
 import { invariant } from '@balsa/util/internal'
 import { type StoreAnswer, type StoreRequest, versionOf } from './backend.js'
 import type { Call, CallEnvironment, WriteWork } from './call.js'
+import type { ClientSession } from './client-session.js'
 import { RetriedRequest } from './retried-request.js'
-import type { ClientSession } from './session-keeper.js'
 
 export type Write = Call<WriteWork>
 

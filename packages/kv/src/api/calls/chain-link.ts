@@ -1,5 +1,5 @@
 import { type CommandResult, hasRun, hasSucceeded, type WriteStamp } from '@balsa/machine/internal'
-import type { ClientSession } from './session-keeper.js'
+import type { ClientSession } from './client-session.js'
 
 /** The earlier writes without which the cluster skips a write: that of an update, and a plain one. */
 export interface Predecessors {

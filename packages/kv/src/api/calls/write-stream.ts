@@ -1,14 +1,14 @@
 /**
  * Sends a store's writes as one ordered stream of batches, in the order in which they are added. `CallOrder` decides when that is.
  *
- * The first write of an event-loop iteration is sent at once, and so is one with no other in flight. The others are sealed at the end of the
- * iteration, or before that if their batch is full or another kind of write follows. That is before the connection or the replica flushes
- * the first, so all still share one fsync.
+ * The first write of an event-loop iteration is sent at once, and so is one with no other in flight. The others are sealed at the end of
+ * the iteration, or before that if their batch is full or another kind of write follows. That is before the connection or the replica
+ * flushes the first, so all still share one fsync.
  *
- * The state machine refuses a write until the previous one has a result or lies below `firstUnanswered`, so batches can be pipelined through
- * any member. Ann's `put('a')` is write 5 of the session, and Bob's `put('b')` write 6. If hers is lost in a leader change, his is refused
- * with OUT_OF_ORDER, and is retried after hers. If she gives up instead, his retry says that 6 is the first write without a response. The
- * cluster then applies it, and refuses a late copy of 5.
+ * The state machine refuses a write until the previous one has a result or lies below `firstUnanswered`, so batches can be pipelined
+ * through any member. Ann's `put('a')` is write 5 of the session, and Bob's `put('b')` write 6. If hers is lost in a leader change, his is
+ * refused with OUT_OF_ORDER, and is retried after hers. If she gives up instead, his retry says that 6 is the first write without a
+ * response. The cluster then applies it, and refuses a late copy of 5.
  *
  * After a failure, new writes wait and only the oldest batch retries. Each response then releases two more retries, so the number of
  * attempts stays linear in the batches in flight. A member that reports a timeout is the exception: it still has the proposals, and merges
@@ -20,8 +20,9 @@ import { Line, WriteWindow } from '@balsa/raft/internal'
 import { invariant } from '@balsa/util/internal'
 import { Batch, type BatchOwner, mayShare, type Stage, type Write } from './batch.js'
 import type { Call, CallEnvironment, CallLine } from './call.js'
+import type { ClientSession } from './client-session.js'
 import { FullDisk } from './full-disk.js'
-import type { ClientSession, SessionKeeper } from './session-keeper.js'
+import type { SessionKeeper } from './session-keeper.js'
 
 const RETRIES_PER_RESPONSE = 2
 
