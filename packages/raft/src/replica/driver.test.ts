@@ -347,6 +347,21 @@ describe('a failure', () => {
     await turn()
     expect(await replica.closed).toMatchObject({ code: 'STATE_MACHINE_FAILED' })
   })
+
+  it("refuses the calls that a listener makes when a fatal error ends the member's leadership", async () => {
+    const codes: string[] = []
+    replica.on('role', () => {
+      for (const call of [replica.propose(bytesOf('b')), replica.readIndex()]) call.catch((error: BalsaError) => codes.push(error.code))
+    })
+    core.role = 'leader'
+    core.onStep = () => {
+      throw new Error('a bug')
+    }
+    deliver(2, encodeMessage(heartbeat()))
+    await turn()
+    await replica.closed
+    expect(codes).toEqual(['STOPPED', 'STOPPED'])
+  })
 })
 
 describe('loss of leadership', () => {
