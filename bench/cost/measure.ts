@@ -86,5 +86,5 @@ export async function countsOf(plan: Plan, meter: Exclude<Run['meter'], 'instruc
 /** Returns the bytes that one call of each load allocates without V8's optimizers. That is more than `countsOf` finds, but quick. */
 export async function unoptimizedBytesOf(plan: In<QuickRun>): Promise<Counts> {
   using directory = directoryIn(plan.scratch)
-  return JSON.parse(await outputOf([process.execPath, ...STEADY_V8, ...UNOPTIMIZED], 'quick-run.ts', directory.path, plan))
+  return JSON.parse(await outputOf([process.execPath, ...STEADY_V8, ...UNOPTIMIZED, '--expose-gc'], 'quick-run.ts', directory.path, plan))
 }

@@ -32,7 +32,11 @@ for (const load of run.loads) {
   const calls = callsInTurn(load)
   await makeCalls(calls)
   const turns: number[] = []
-  while (turns.length < TURNS) turns.push((await METERS.bytes.count(() => makeCalls(calls), deployment.pids))['bytes'] ?? Number.NaN)
+  while (turns.length < TURNS) {
+    // A collection during a turn can hide some tens of KB from the count. After this one, a turn that allocates little has none.
+    globalThis.gc?.({ type: 'minor' })
+    turns.push((await METERS.bytes.count(() => makeCalls(calls), deployment.pids))['bytes'] ?? Number.NaN)
+  }
   bytesOfCall[nameOf(load)] = Math.min(...turns) / calls
 }
 writeSync(1, `${JSON.stringify(bytesOfCall)}\n`)
