@@ -15,11 +15,14 @@ import { readTrace } from './strace.ts'
 type In<Given> = Omit<Given, 'directory' | 'meter'> & { readonly scratch: string }
 export type Plan = In<Run>
 
-/** With these, V8 compiles and collects on the main thread, and at the same points in each run. */
+/**
+ * With these, V8 compiles and collects on the main thread, and at the same points in each run. Incremental marking would slow every
+ * write to an object while it lasts, and so move a part of the collector's work into the call's own count.
+ */
 const STEADY_V8 = [
   '--predictable',
   '--predictable-gc-schedule',
-  '--no-incremental-marking-task',
+  '--no-incremental-marking',
   '--no-minor-gc-task',
   '--random-seed=1',
   '--hash-seed=1',
