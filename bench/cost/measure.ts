@@ -15,11 +15,14 @@ import { readTrace } from './strace.ts'
 type In<Given> = Omit<Given, 'directory' | 'meter'> & { readonly scratch: string }
 export type Plan = In<Run>
 
-/** With these, V8 compiles and collects on the main thread, and at the same points in each run. */
+/**
+ * With these, V8 compiles and collects on the main thread, and at the same points in each run. Incremental marking would slow every
+ * write to an object while it lasts, and so move a part of the collector's work into the call's own count.
+ */
 const STEADY_V8 = [
   '--predictable',
   '--predictable-gc-schedule',
-  '--no-incremental-marking-task',
+  '--no-incremental-marking',
   '--no-minor-gc-task',
   '--random-seed=1',
   '--hash-seed=1',
@@ -86,5 +89,5 @@ export async function countsOf(plan: Plan, meter: Exclude<Run['meter'], 'instruc
 /** Returns the bytes that one call of each load allocates without V8's optimizers. That is more than `countsOf` finds, but quick. */
 export async function unoptimizedBytesOf(plan: In<QuickRun>): Promise<Counts> {
   using directory = directoryIn(plan.scratch)
-  return JSON.parse(await outputOf([process.execPath, ...STEADY_V8, ...UNOPTIMIZED], 'quick-run.ts', directory.path, plan))
+  return JSON.parse(await outputOf([process.execPath, ...STEADY_V8, ...UNOPTIMIZED, '--expose-gc'], 'quick-run.ts', directory.path, plan))
 }
