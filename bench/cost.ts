@@ -5,8 +5,8 @@
  *
  * Instructions, allocated bytes and bytes to disk are counted on virtual time, with the real bundle, engine, files and sockets, and all
  * members on one thread. So they repeat on a busy machine. They include the writes' checkpoint, but not what an idle member costs.
- * The instructions of V8's collector and compiler have columns of their own, and the kernel's are not counted. System calls and wake-ups
- * are counted on the real clock, with the threads and processes of production, and vary with the machine's load.
+ * The instructions of V8's collector and compiler have columns of their own. Full collections and the kernel are not counted.
+ * System calls and wake-ups are counted on the real clock, with the threads and processes of production, and vary with the machine's load.
  *
  *   --only LIST    loads as WORK:CALLERS, or WORK:CALLERS:3 for three members (put:64). A bare WORK has 1 and 64 callers on one
  *                  and three members, and all has every WORK. Through openStore, WORK is put, ttl (a put with one), hit (an increment

@@ -16,16 +16,18 @@ type In<Given> = Omit<Given, 'directory' | 'meter'> & { readonly scratch: string
 export type Plan = In<Run>
 
 /**
- * With these, V8 compiles and collects on the main thread, and at the same points in each run. Incremental marking would slow every
- * write to an object while it lasts, and so move a part of the collector's work into the call's own count.
+ * A full collection discards optimized code, and its marking slows every write to an object. One in the counted calls adds a third to
+ * their own instructions, so the heap is too large to need one.
  */
+const NO_FULL_COLLECTION = ['--initial-old-space-size=2048', '--external-memory-accounted-in-global-limit', '--no-incremental-marking']
+/** With these, V8 compiles and collects on the main thread, and at the same points in each run. */
 const STEADY_V8 = [
   '--predictable',
   '--predictable-gc-schedule',
-  '--no-incremental-marking',
   '--no-minor-gc-task',
   '--random-seed=1',
   '--hash-seed=1',
+  ...NO_FULL_COLLECTION,
 ]
 /** Optimized code allocates less, so a count would depend on when V8 has optimized each function. These need no warm-up. */
 const UNOPTIMIZED = ['--no-turbofan', '--no-maglev', '--always-sparkplug']
