@@ -4,9 +4,6 @@ import { allEnums, allMessages, type File } from './model.ts'
 import { readDescriptors } from './read-descriptors.ts'
 import { outputPath, quote, relativeImport, typescriptOf } from './typescript.ts'
 
-/** Its messages are those of grpc.reflection.v1, whose codecs serve both. So only its descriptor is generated. */
-const DESCRIBED_ONLY = 'grpc.reflection.v1alpha'
-
 /**
  * @param sources The text of each .proto file, by import path.
  * @param folder The folder of the sources, which the generated files name in their header.
@@ -14,9 +11,8 @@ const DESCRIBED_ONLY = 'grpc.reflection.v1alpha'
  */
 export function generate(sources: ReadonlyMap<string, string>, folder: string): Map<string, string> {
   const files = readDescriptors(compile(sources))
-  const coded = files.filter((file) => file.package !== DESCRIBED_ONLY)
-  const packages = Map.groupBy(coded, (file) => file.package)
-  const output = new Map(coded.map((file) => [outputPath(file), typescriptOf(file, `${folder}/${file.path}`)]))
+  const packages = Map.groupBy(files, (file) => file.package)
+  const output = new Map(files.map((file) => [outputPath(file), typescriptOf(file, `${folder}/${file.path}`)]))
   const add = (path: string, text: string) => {
     if (output.has(path)) throw new Error(`two outputs would be written to ${path}: move the .proto file into a folder`)
     output.set(path, text)

@@ -1,4 +1,9 @@
-import { type ServerReflectionRequest, type ServerReflectionResponseInit, ServerReflectionService } from '@balsa/proto/grpc-reflection-v1'
+import {
+  type ServerReflectionRequest,
+  type ServerReflectionResponseInit,
+  ServerReflectionService as ReflectionV1,
+} from '@balsa/proto/grpc-reflection-v1'
+import { ServerReflectionService as ReflectionV1Alpha } from '@balsa/proto/grpc-reflection-v1alpha'
 import { FILE_DESCRIPTORS, type FileDescriptor } from '@balsa/proto/internal'
 import { GrpcCode, type GrpcError } from '../../transport/grpc/status.js'
 import { bidi, type Endpoint, type Sink } from './endpoint.js'
@@ -23,10 +28,10 @@ export class ReflectionService {
   }
 
   endpoints(): readonly Endpoint[] {
-    const v1 = ServerReflectionService.methods.ServerReflectionInfo
-    // The earlier version has the same messages.
-    const v1alpha = { ...v1, path: '/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo' }
-    return [v1, v1alpha].map((method) => bidi(method, (requests, sink) => this.info(requests, sink)))
+    return [
+      bidi(ReflectionV1.methods.ServerReflectionInfo, (requests, sink) => this.info(requests, sink)),
+      bidi(ReflectionV1Alpha.methods.ServerReflectionInfo, (requests, sink) => this.info(requests, sink)),
+    ]
   }
 
   async info(requests: AsyncIterable<ServerReflectionRequest>, sink: Sink<ServerReflectionResponseInit>): Promise<void> {
