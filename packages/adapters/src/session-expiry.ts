@@ -39,7 +39,8 @@ export function wantedExpiryOf(session: StoredSession, rules: ExpiryRules) {
 }
 
 /** One version of a session's key. `endMs` is the `performance.now()` until which it lasts, if its read has reported that. */
-export type StoredVersion = Readonly<{ json: string; modRevision: number; lease: bigint; endMs?: number | undefined }>
+export type StoredVersion = { json: string; modRevision: number; lease: bigint; endMs?: number | undefined; parsed?: StoredSession }
+export const sessionOf = (version: StoredVersion): StoredSession => (version.parsed ??= parseSession(version.json))
 
 interface Renewal {
   readonly key: string
@@ -72,9 +73,9 @@ function lasts(stored: StoredSession, endMs: number, { wanted, movesDate }: Rene
 }
 
 /** A stored date never moves back, unless the request shortens its session. */
-function valueOf({ json }: StoredVersion, { wanted, movesDate }: Renewal, shortens: boolean): string | { readonly keep: true } {
-  const isLater = !shortens && (expiryOf(parseSession(json)) ?? 0) > (wanted.storedExpiryMs ?? 0)
-  return movesDate && !isLater ? withExpiry(json, wanted.storedExpiryMs) : { keep: true }
+function valueOf(version: StoredVersion, { wanted, movesDate }: Renewal, shortens: boolean): string | { readonly keep: true } {
+  const isLater = !shortens && (expiryOf(sessionOf(version)) ?? 0) > (wanted.storedExpiryMs ?? 0)
+  return movesDate && !isLater ? withExpiry(version.json, wanted.storedExpiryMs) : { keep: true }
 }
 
 /** The result renews `version`, or whatever has replaced it, if that is due. It returns false if it finds that the session has ended. */
@@ -98,13 +99,13 @@ export function renewerOf(calls: AdapterCalls, rules: ExpiryRules) {
 
   async function renew(keys: Namespace, renewal: Renewal, version: StoredVersion | null, mayPostpone: boolean): Promise<boolean> {
     const { key, read, wanted, accepts } = renewal
-    const readLifetimeMs = lifetimeOf(parseSession(read.json), rules.ttlMs)
+    const readLifetimeMs = lifetimeOf(sessionOf(read), rules.ttlMs)
     const isShortened = isShorter(wanted.lifetimeMs, readLifetimeMs)
     const urgentUntilMs = isShorter(readLifetimeMs, wanted.lifetimeMs) ? Infinity : performance.now() + wanted.graceMs + ABOUT_TO_END_MS
     // A postponed renewal would undo a lifetime that this one shortens without storing it.
     if (mayPostpone && isShortened) await send(keys)
     for (let current = version; current !== null; current = await readVersion(keys, key)) {
-      const [stored, endMs] = [parseSession(current.json), current.endMs ?? (await endOf(keys, current))]
+      const [stored, endMs] = [sessionOf(current), current.endMs ?? (await endOf(keys, current))]
       if (accepts?.(stored) === false) break
       if (endMs === 0 && current === read) continue
       // A lifetime that another request has shortened or lengthened stays so.
