@@ -33,8 +33,10 @@ export function adapterNamespace(adapter: string, store: Namespace | PromiseLike
 
 /** Like `adapterNamespace`, for work of several calls. */
 export function whenOpenIn(adapter: string, store: Namespace | PromiseLike<Namespace>, prefix: string): WhenOpen {
-  if (isPromise(store)) return inNamespace(lineOf(store), prefix)
-  const keys = checkStore(`${adapter}: the first argument`, store).namespace(prefix)
+  if (isPromise(store)) return prefix === '' ? lineOf(store) : inNamespace(lineOf(store), prefix)
+  checkStore(`${adapter}: the first argument`, store)
+  // A namespace without a prefix would only copy every key and entry.
+  const keys = prefix === '' ? store : store.namespace(prefix)
   return (call) => call(keys)
 }
 

@@ -32,7 +32,10 @@ export class KeyPrefix {
   }
 
   join(name: BytesLike): Uint8Array {
-    const bytes = toBytes(name, 'name')
+    return this.#before(toBytes(name, 'name'))
+  }
+
+  #before(bytes: Uint8Array): Uint8Array {
     const joined = new Uint8Array(this.#bytes.length + bytes.length)
     joined.set(this.#bytes)
     joined.set(bytes, this.#bytes.length)
@@ -44,7 +47,7 @@ export class KeyPrefix {
   }
 
   key(key: BytesLike): Uint8Array {
-    return this.join(toKey(key))
+    return this.#before(toKey(key))
   }
 
   /** Adds the prefix to a selection. The result excludes the key that equals the prefix, whose name in the namespace would be empty. */
