@@ -205,17 +205,22 @@ export class KeptLease implements Lease {
   /**
    * Revokes the lease, retrying without a time limit. Expiry is no substitute: cluster time can stand still during an outage, so waiters
    * would afterwards wait out the rest of the TTL although the lock has no holder.
+   *
+   * Each retry is a new write, so it waits twice as long as all before it. With a fixed deadline, a cluster that responds later than that
+   * would get the revocation again forever, and many such revocations would keep it that slow.
    */
   async #revoke(): Promise<void> {
     // A lock's lease has one known key, so calls on other keys need not wait for its release.
     const options = this.#lock === null ? {} : ordered({}, { footprint: lockFootprint(this.#lock, this.id) })
-    for (;;) {
+    const startMs = this.#clock.now()
+    for (let wasSent = false; ;) {
       try {
-        await this.#store.revokeLease(this.id, options)
+        await this.#store.revokeLease(this.id, wasSent ? { ...options, deadlineMs: 2 * (this.#clock.now() - startMs) } : options)
         return
       } catch (error) {
         // Retry after unknown outcomes and transient errors: revoking twice is harmless. Otherwise the lease is gone or will expire.
         if (!(error instanceof BalsaError && (error.family === 'unknown' || TRANSIENT.has(error.code)))) return
+        wasSent ||= error.family === 'unknown'
       }
       await new Promise<void>((resolve) => void this.#clock.setTimer(REVOKE_AGAIN_MS, resolve))
     }

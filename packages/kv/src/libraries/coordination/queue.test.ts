@@ -14,3 +14,14 @@ it.each([8000, 8999, 9001])('gives a lock that lasts, although the response to i
   await log.pass(20_000)
   expect(held.signal.aborted).toBe(false)
 })
+
+it('stops repeating a release although every response takes longer than the default deadline', async () => {
+  const log = currentLog()
+  const store = new LinkedStore(log, 'Balsa', { deadlineMs: 100, sessionTtlMs: 600_000 })
+  const held = await log.run(store.lock('jobs'))
+  store.link.roundTripMs = 1000
+  store.link.requests = 0
+  void held.release()
+  await log.pass(30_000)
+  expect(store.link.requests).toBeLessThanOrEqual(3)
+})
