@@ -6,9 +6,9 @@
  * flushes the first, so all still share one fsync.
  *
  * The state machine refuses a write until the previous one has a result or lies below `firstUnanswered`, so batches can be pipelined
- * through any member. Ann's `put('a')` is write 5 of the session, and Bob's `put('b')` write 6. If hers is lost in a leader change, his is
- * refused with OUT_OF_ORDER, and is retried after hers. If she gives up instead, his retry says that 6 is the first write without a
- * response. The cluster then applies it, and refuses a late copy of 5.
+ * through any member. Suppose that `put('a')` is write 5 of the session, and `put('b')` write 6. If 5 is lost in a leader change, 6 is
+ * refused with OUT_OF_ORDER, and is retried after 5. If the caller of 5 gives up instead, the retry of 6 says that 6 is the first write
+ * without a response. The cluster then applies it, and refuses a late copy of 5.
  *
  * After a failure, new writes wait and only the oldest batch retries. Each response then releases two more retries, so the number of
  * attempts stays linear in the batches in flight. A member that reports a timeout is the exception: it still has the proposals, and merges
