@@ -3,7 +3,7 @@
  * whole log segment is also the host's reserve: on a full disk, that room still lets the host record a move or a deletion.
  */
 import { NodeClock } from '@balsa/host'
-import { joinMetrics, type NodePorts, removeDirectory } from '@balsa/host/internal'
+import { type NodePorts, removeDirectory } from '@balsa/host/internal'
 import { BalsaError, type Replica } from '@balsa/raft'
 import { GroupHost, GroupList, HOST_TIMEOUTS, LIST_RESULTS, type ListResult, SharedLink } from '@balsa/raft/internal'
 import { checkOptions, invariant, messageOf, type OptionKind } from '@balsa/util/internal'
@@ -14,6 +14,7 @@ import { MEMBERSHIP_DEADLINE_MS, replicaSettings } from '../node-replica.js'
 import { openNodeMember, warnerOf } from '../replica/node-member.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { SupervisedReplica } from '../replica/supervised-replica.js'
+import { hostMetrics } from './host-metrics.js'
 import type { Host, HostCallOptions, HostOptions } from './host-types.js'
 import { LinkFailures } from './link-failures.js'
 import { openGroup } from './open-group.js'
@@ -146,8 +147,7 @@ function hostCalls<Result, Query, Answer>(
         })
       await groups.removeHost(name, limit, remove)
     },
-    metrics: () =>
-      joinMetrics('group', [[null, list.metrics()], ...[...groups.opened()].map(([name, one]) => [name, one.metrics()] as const)]),
+    metrics: () => hostMetrics(groups, list),
     close,
     [Symbol.asyncDispose]: close,
   }
