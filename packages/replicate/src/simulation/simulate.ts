@@ -90,6 +90,7 @@ export interface Simulation<State> {
   /** The states that diverged members saved before adopting the cluster's state. */
   readonly keptAside: { member: number; state: unknown }[]
   readonly instance: (member: number) => Instance
+  readonly clockOf: (member: number) => Clock
   readonly ready: () => Promise<void>
   readonly follower: () => Promise<number>
   /** Waits until all members have switched from replicating calls to replicating changes. */
@@ -167,6 +168,7 @@ function controlsOf<State>(
   const ready = () => cluster.until(() => cluster.members.every((member) => running.get(member)?.instance?.isReady === true))
   return {
     instance,
+    clockOf: (member: number) => running.get(member)?.clock as Clock,
     ready,
     follower: async () => ((await cluster.leader()) % cluster.members.length) + 1,
     switched: () => cluster.until(() => cluster.members.every((member) => running.get(member)?.instance?.machine.data.mode === 'changes')),

@@ -1,5 +1,5 @@
 import { type AppliedCommand, BalsaError, type Replica, type StateMachine } from '@balsa/raft'
-import { SessionMachine, type SessionOutcome, SessionProposer } from '@balsa/raft/internal'
+import { LeaderWait, SessionMachine, type SessionOutcome, SessionProposer } from '@balsa/raft/internal'
 import { violate } from '../invariants/violate.js'
 import type { Life, Service } from '../world/sim-member.js'
 import { sleep } from '../world/waiting.js'
@@ -59,6 +59,7 @@ export class SessionWorkload implements ExclusiveWorkload {
           random: life.member.random.fork(),
           tag: TAG,
           maxPending: 100,
+          leader: new LeaderWait(life.clock, replica),
           propose: (command, options) => (replica as Replica<SessionOutcome<number>>).propose(command, options),
         })
         this.#running.set(life, { list, proposer })

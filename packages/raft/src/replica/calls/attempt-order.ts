@@ -1,8 +1,6 @@
 import type { Clock } from '../../ports/clock.js'
 import type { CallOptions } from './calls.js'
-
-/** How often a waiting command checks its abort signal. */
-const POLL_MS = 50
+import { HeldCall } from './pending-call.js'
 
 /** A pending command. */
 export interface PendingAttempt {
@@ -63,16 +61,18 @@ export class AttemptOrder {
   }
 
   async #wait<Options extends CallOptions>(turn: PendingAttempt, options: Options): Promise<Options> {
-    const clock = this.#clock
-    const untilMs = Math.min(options.untilMs ?? Infinity, clock.now() + (options.timeoutMs ?? Infinity))
+    const nowMs = this.#clock.now()
+    const { signal } = options
+    let untilMs = Math.min(options.untilMs ?? Infinity, nowMs + (options.timeoutMs ?? Infinity))
     this.#setHeld(turn, true)
-    for (let isWoken = false; !isWoken && clock.now() < untilMs && options.signal?.aborted !== true;) {
-      isWoken = await new Promise<boolean>((resolve) => {
-        const timer = clock.setTimer(Math.min(POLL_MS, untilMs - clock.now()), () => resolve(turn.previous?.isHeld !== true))
-        turn.wake = () => {
-          timer.cancel()
-          resolve(true)
-        }
+    if (nowMs < untilMs && signal?.aborted !== true) {
+      await new Promise<void>((resolve) => {
+        const call = new HeldCall(this.#clock, { deadlineMs: untilMs - nowMs, signal }, resolve, () => {
+          // A timer may fire early, and the command must not be sent out of turn in the time that is left.
+          untilMs = Math.min(untilMs, this.#clock.now())
+          resolve()
+        })
+        turn.wake = () => call.begin()
       })
     }
     turn.wake = null

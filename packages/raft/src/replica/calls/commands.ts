@@ -11,6 +11,7 @@ import { SessionProposer } from '../sessions/session-proposer.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
 import { type GatedDriver, VersionGate } from '../versions/version-gate.js'
 import { type CallOptions, isBytes, type ProposeOptions } from './calls.js'
+import { LeaderWait } from './leader-wait.js'
 import type { Proposed, Started } from './proposals.js'
 import type { Waits } from './waits.js'
 
@@ -45,10 +46,12 @@ export class Commands<Result> {
   constructor(parts: Parts) {
     const { machine, driver, waits, options } = parts
     this.#parts = parts
+    const leader = new LeaderWait(parts.clock, waits)
     this.gate = new VersionGate({ ...parts, submit: (command, call) => this.#submit(command, call) })
     if (!(machine instanceof SessionMachine)) return
     this.#session = new SessionProposer<Result>({
       ...parts,
+      leader,
       tag: EXACTLY_ONCE_TAG,
       maxPending: options.limits.maxPendingProposals,
       propose: (command, call) => this.#submit<SessionOutcome<Result>>(command, call),

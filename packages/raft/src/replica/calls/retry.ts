@@ -11,13 +11,23 @@ const LEADER_CHANGES: readonly ErrorCode[] = ['NO_LEADER', 'NOT_LEADER', 'TRANSF
 /** Whether the error is a transient refusal that ends once the cluster has a stable leader. */
 export const isLeaderChange = ({ code }: BalsaError): boolean => LEADER_CHANGES.includes(code)
 
-/** Repeats a replica call, with backoff and within one deadline. `attempt` must enforce its options, as replica calls do. */
+interface RetryParts {
+  /** When the call was made, if that was before its first attempt here. */
+  readonly startMs?: number
+  /** Delays the retry after NO_LEADER. It must end at the deadline and on the signal, and never reject. */
+  readonly untilLeader?: (options: CallOptions) => Promise<void>
+}
+
+/**
+ * Repeats a replica call, with backoff and within one deadline. `attempt` must enforce its options, as replica calls do. Use `LeaderWait`
+ * for calls of which an application may make many.
+ */
 export async function retryCall<Value, Options extends CallOptions>(
   clock: Clock,
   options: Options,
   attempt: (options: Options) => Promise<Value>,
   shouldRetry: (error: BalsaError) => boolean = isLeaderChange,
-  startMs: number = clock.now(),
+  { startMs = clock.now(), untilLeader }: RetryParts = {},
 ): Promise<Value> {
   let limited = options
   let last: BalsaError | null = null
@@ -36,5 +46,6 @@ export async function retryCall<Value, Options extends CallOptions>(
     const untilMs = Math.min(options.untilMs ?? Infinity, startMs + (options.timeoutMs ?? Infinity))
     limited = { ...options, untilMs }
     await new Promise<void>((resolve) => clock.setTimer(Math.max(1, Math.min(pauseMs, untilMs - clock.now())), resolve))
+    if (untilLeader !== undefined && last.code === 'NO_LEADER') await untilLeader(limited)
   }
 }

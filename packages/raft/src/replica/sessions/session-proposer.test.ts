@@ -5,6 +5,7 @@ import { SeededRandom } from '../../testing/memory/seeded-random.js'
 import { decodeSessionCommand, EXACTLY_ONCE_TAG as tag } from './session-format.js'
 import { asIndex, asTerm } from '../../base/types.js'
 import { forwardingCluster } from '../forwarding/forwarding.test-support.js'
+import { LeaderWait } from '../calls/leader-wait.js'
 import { retryCall } from '../calls/retry.js'
 import { SessionProposer } from './session-proposer.js'
 import { bytesOf } from '../word-list.test-support.js'
@@ -57,6 +58,7 @@ describe('exactlyOnce', () => {
       random: new SeededRandom(1),
       tag,
       maxPending: 1,
+      leader: new LeaderWait(clock, { waitFor: () => Promise.resolve() }),
       propose: async (bytes) => {
         if (attempts++ === 0) throw new BalsaError(code, 'first attempt')
         return { ...place, result: decodeSessionCommand(tag, bytes)?.sinceIndex === 9 ? { ...place, result: 'applied' } : 'forgotten' }
@@ -81,6 +83,7 @@ describe('exactlyOnce', () => {
       random: new SeededRandom(1),
       tag,
       maxPending: 1,
+      leader: new LeaderWait(clock, { waitFor: () => Promise.resolve() }),
       propose: async (_, { untilMs }) => {
         if (deadlines.push(untilMs) > 1) return { ...place, result: { ...place, result: 'applied' } }
         await new Promise<void>((resolve) => clock.setTimer(400, resolve))

@@ -5,8 +5,9 @@ import type { Applied, SessionOutcome } from './session-table.js'
 import { newStreamId } from '../../wire/replica-messages.js'
 import { AttemptOrder } from '../calls/attempt-order.js'
 import type { ProposeOptions } from '../calls/calls.js'
+import type { LeaderWait } from '../calls/leader-wait.js'
 import { overloaded, type Proposed } from '../calls/proposals.js'
-import { isLeaderChange, retryCall } from '../calls/retry.js'
+import { isLeaderChange } from '../calls/retry.js'
 
 interface Parts<Result> {
   readonly clock: Clock
@@ -14,6 +15,7 @@ interface Parts<Result> {
   /** The tag of the `SessionMachine` behind `propose`. */
   readonly tag: Uint8Array
   readonly maxPending: number
+  readonly leader: LeaderWait
   /** Whether attempts start in call order. Needed if `propose` refuses a command that arrives before its predecessor. */
   readonly isOrdered?: boolean
   readonly propose: (command: Uint8Array, options: ProposeOptions) => Attempt<Result>
@@ -105,7 +107,7 @@ export class SessionProposer<Result> {
     const turn = order?.add()
     const inTurn = order && turn ? (limited: ProposeOptions) => order.run(turn, limited, attempt) : attempt
     try {
-      const outcome = await retryCall(this.#parts.clock, options, inTurn, shouldRetry, startMs)
+      const outcome = await this.#parts.leader.retry(options, inTurn, shouldRetry, startMs)
       // Ask before the call finishes, because the other members drop a result once the floor has passed it.
       return 'result' in outcome ? outcome : ((await this.#parts.findResult?.(this.#session, sequence, outcome)) ?? outcome)
     } catch (cause) {

@@ -1,0 +1,67 @@
+import type { BalsaError } from '@balsa/raft'
+import { describe, expect, it, vi } from 'vitest'
+import { simulate } from './simulation/simulate.js'
+
+type State = { list: number[] }
+const commands = { push: (state: State, value: number, _ballast?: Uint8Array) => void state.list.push(value) }
+const program = () => ({ initial: { list: [] }, commands })
+
+const codeOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => 'ok',
+    (error: BalsaError) => error.code,
+  )
+
+/** Cuts a follower off from the others, and waits until it has noticed. */
+async function withoutQuorum() {
+  const simulation = await simulate<State>(program)
+  const { cluster } = simulation
+  await simulation.switched()
+  const member = await simulation.follower()
+  cluster.partition([member])
+  await cluster.until(() => cluster.status(member).leaderId === null)
+  return { ...simulation, member, alone: simulation.instance(member) }
+}
+
+async function settled(cluster: { until(condition: () => boolean): Promise<void> }, calls: readonly Promise<string>[]): Promise<string[]> {
+  let codes: string[] | undefined
+  void Promise.all(calls).then((all) => (codes = all))
+  await cluster.until(() => codes !== undefined)
+  return codes ?? []
+}
+
+describe('calls that wait for a leader', () => {
+  it('do not poll, and the commands then run in call order', async () => {
+    const { cluster, alone, clockOf, member, states } = await withoutQuorum()
+    const numbers = Array.from({ length: 2500 }, (_, at) => at)
+    const calls = numbers.flatMap((at) => [
+      codeOf(alone.call('push', [at], { timeoutMs: 60_000 })),
+      codeOf(alone.read(() => null, { timeoutMs: 60_000 })),
+    ])
+    await cluster.advance(20)
+    const setTimer = vi.spyOn(clockOf(member), 'setTimer')
+    await cluster.advance(200)
+    expect(setTimer.mock.calls.length).toBeLessThan(100)
+    setTimer.mockRestore()
+
+    cluster.heal()
+    expect(new Set(await settled(cluster, calls))).toEqual(new Set(['ok']))
+    expect((await states())[0]?.list).toEqual(numbers)
+  })
+
+  it('end on their signal, also behind an earlier command', async () => {
+    const { cluster, alone, states } = await withoutQuorum()
+    const controller = new AbortController()
+    const first = codeOf(alone.call('push', [0], {}))
+    await cluster.advance(100)
+    const aborted = codeOf(alone.call('push', [1], { signal: controller.signal }))
+    const last = codeOf(alone.call('push', [2], {}))
+    await cluster.advance(100)
+    controller.abort()
+    expect(await aborted).toBe('ABORTED')
+
+    cluster.heal()
+    expect(await settled(cluster, [first, last])).toEqual(['ok', 'ok'])
+    expect((await states())[0]?.list).toEqual([0, 2])
+  })
+})
