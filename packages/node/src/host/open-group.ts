@@ -1,7 +1,7 @@
 /** Opens a host's member of one group: what `Replica.open` does, without a port or a lock of its own. */
 import { guardReplica, holdLargeFile, type NodePorts } from '@balsa/host/internal'
-import { BalsaError, type CallOptions, type Clock, type ReadOptions, type Replica } from '@balsa/raft'
-import { type GroupMemberPorts, Lifecycle, type Logger, MemberNames, type ReplicaSettings, retryCall } from '@balsa/raft/internal'
+import { BalsaError, type CallOptions, type ReadOptions, type Replica } from '@balsa/raft'
+import { type GroupMemberPorts, LeaderWait, Lifecycle, type Logger, MemberNames, type ReplicaSettings } from '@balsa/raft/internal'
 import { errorsAsWarnings } from '../embedded/opening.js'
 import { MEMBERSHIP_DEADLINE_MS } from '../node-replica.js'
 import { applicationCalls } from '../replica/application-calls.js'
@@ -31,9 +31,9 @@ const MEMBERSHIP_CALLS: Partial<NodeReplica> = {
 type Reads = Pick<Replica, 'read' | 'readWithAge' | 'readIndex'>
 
 /** A host opens members and moves leaders by itself, so a read in a healthy group would otherwise fail now and then. */
-function retriedReads({ read, readWithAge, readIndex }: Reads, clock: Clock): Reads {
+function retriedReads({ read, readWithAge, readIndex }: Reads, leader: LeaderWait): Reads {
   const retried = <Value>(attempt: (options: CallOptions) => Promise<Value>, options: ReadOptions = {}): Promise<Value> =>
-    options?.consistency === 'stale' ? attempt(options) : retryCall(clock, options, attempt)
+    options?.consistency === 'stale' ? attempt(options) : leader.retry(options, attempt)
   return {
     read: (query, options) => retried((limited) => read(query, limited), options),
     readWithAge: (query, options) => retried((limited) => readWithAge(query, limited), options),
@@ -65,7 +65,7 @@ export async function openGroup<Result, Query, Answer>(
     throw error
   }
   const { member: opened } = planned.onStarted(lifecycle, { path: member.directory, close: () => Promise.resolve() })
-  Object.assign(opened.replica, retriedReads(opened.replica, ports.clock))
+  Object.assign(opened.replica, retriedReads(opened.replica, new LeaderWait(ports.clock, opened.replica)))
   const replica = Object.assign(opened.replica, applicationCalls(opened), MEMBERSHIP_CALLS)
   return guardReplica(replica) as NodeReplica<Result, Query, Answer>
 }

@@ -47,7 +47,7 @@ export class Commands<Result> {
     const { machine, driver, waits, options } = parts
     this.#parts = parts
     const leader = new LeaderWait(parts.clock, waits)
-    this.gate = new VersionGate({ ...parts, submit: (command, call) => this.#submit(command, call) })
+    this.gate = new VersionGate({ ...parts, leader, submit: (command, call) => this.#submit(command, call) })
     if (!(machine instanceof SessionMachine)) return
     this.#session = new SessionProposer<Result>({
       ...parts,

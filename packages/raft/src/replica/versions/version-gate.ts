@@ -8,7 +8,8 @@ import { type MemberId, plainBytes } from '../../base/types.js'
 import type { Clock, Timer } from '../../ports/clock.js'
 import type { StateMachine } from '../../ports/state-machine.js'
 import type { CallOptions, ProposeOptions } from '../calls/calls.js'
-import { isLeaderChange, retryCall } from '../calls/retry.js'
+import type { LeaderWait } from '../calls/leader-wait.js'
+import { isLeaderChange } from '../calls/retry.js'
 import type { Waits } from '../calls/waits.js'
 import type { Driver } from '../driver.js'
 import type { ResolvedReplicaOptions } from '../options.js'
@@ -26,6 +27,7 @@ interface Parts {
   readonly clock: Clock
   readonly driver: GatedDriver
   readonly waits: Waits
+  readonly leader: LeaderWait
   readonly options: ResolvedReplicaOptions
   readonly program: Pick<StateMachine, 'commandVersion'>
   readonly readIndex: (options: CallOptions) => Promise<unknown>
@@ -115,7 +117,7 @@ export class VersionGate {
     const maySoonAnswer = (): boolean => lacking.every(({ version }) => version === null) && clock.now() < endMs
     const shouldRetry = (error: BalsaError): boolean =>
       error.code === 'FEATURE_UNAVAILABLE' ? maySoonAnswer() : this.#parts.options.exactlyOnce && isLeaderChange(error)
-    return retryCall(clock, options, attempt, shouldRetry)
+    return this.#parts.leader.retry(options, attempt, shouldRetry)
   }
 
   #raise(): Promise<readonly Declared[]> {
