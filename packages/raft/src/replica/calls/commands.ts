@@ -12,6 +12,7 @@ import type { SessionOutcome } from '../sessions/session-table.js'
 import { type GatedDriver, VersionGate } from '../versions/version-gate.js'
 import { type CallOptions, isBytes, type ProposeOptions } from './calls.js'
 import { LeaderWait } from './leader-wait.js'
+import { PendingBytes } from './pending-bytes.js'
 import type { Proposed, Started } from './proposals.js'
 import type { Waits } from './waits.js'
 
@@ -22,7 +23,7 @@ interface Parts {
   /** The application's own state machine, which `machine` may wrap. */
   readonly program: Pick<StateMachine, 'commandVersion'>
   readonly readIndex: (options: CallOptions) => Promise<unknown>
-  readonly driver: Pick<Driver, 'core' | 'propose' | 'append' | 'stoppedError'> & GatedDriver
+  readonly driver: Pick<Driver, 'core' | 'peers' | 'propose' | 'append' | 'stoppedError'> & GatedDriver
   readonly waits: Waits
   readonly options: ResolvedReplicaOptions
   readonly recovery: { readonly isComplete: boolean; readonly complete: () => void }
@@ -39,6 +40,7 @@ function reservedPrefix(command: Uint8Array): Promise<never> | null {
 /** Takes the application's commands to the log: directly, through the leader, or through a session. */
 export class Commands<Result> {
   readonly gate: VersionGate
+  readonly pendingBytes: PendingBytes
   readonly #parts: Parts
   /** Retries commands for `exactlyOnce`. Null if that option is off. */
   readonly #session: SessionProposer<Result> | null = null
@@ -46,12 +48,15 @@ export class Commands<Result> {
   constructor(parts: Parts) {
     const { machine, driver, waits, options } = parts
     this.#parts = parts
+    const hasQuorum = (): boolean => driver.running && driver.core.leaderId !== null && !driver.peers.hasLostQuorum
+    this.pendingBytes = new PendingBytes(options.core.maxUncommittedBytes, hasQuorum)
     const leader = new LeaderWait(parts.clock, waits)
     this.gate = new VersionGate({ ...parts, leader, submit: (command, call) => this.#submit(command, call) })
     if (!(machine instanceof SessionMachine)) return
     this.#session = new SessionProposer<Result>({
       ...parts,
       leader,
+      pendingBytes: this.pendingBytes,
       tag: EXACTLY_ONCE_TAG,
       maxPending: options.limits.maxPendingProposals,
       propose: (command, call) => this.#submit<SessionOutcome<Result>>(command, call),
@@ -60,30 +65,48 @@ export class Commands<Result> {
   }
 
   propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
+    const refusal = this.#refusal(command)
+    if (refusal !== null) return Promise.reject(refusal)
     const admitted = isBytes(command) ? this.gate.admit(command, options) : null
     if (admitted === null) return this.#propose(command, options)
     const copy = copyOfCommand(command)
     const endMs = this.#parts.clock.now() + (options?.timeoutMs ?? Infinity)
-    return admitted.then(() => this.#propose(copy, { ...options, untilMs: Math.min(options?.untilMs ?? Infinity, endMs) }))
+    const propose = () => this.#propose(copy, { ...options, untilMs: Math.min(options?.untilMs ?? Infinity, endMs) })
+    return this.pendingBytes.during(copy.length, admitted).then(propose)
   }
 
   #propose(command: Uint8Array, options: ProposeOptions): Promise<Proposed<Result>> {
-    if (this.#session === null || !isBytes(command)) return reservedPrefix(command) ?? this.#submit(this.#own(command), options)
+    if (this.#session === null || !isBytes(command))
+      return reservedPrefix(command) ?? this.#counted(command, this.#submit(this.#own(command), options))
     const forward = !this.#parts.driver.core.isWitness && (options?.forward ?? this.#parts.options.forwarding)
     return this.#session.propose(command, { ...options, forward })
   }
 
   start(command: Uint8Array): Promise<Started> {
+    const refusal = this.#refusal(command)
+    if (refusal !== null) return Promise.reject(refusal)
     const admitted = isBytes(command) ? this.gate.admit(command, {}) : null
     if (admitted === null) return this.#start(command)
     const copy = copyOfCommand(command)
-    return admitted.then(() => this.#start(copy))
+    return this.pendingBytes.during(copy.length, admitted).then(() => this.#start(copy))
   }
 
   #start(command: Uint8Array): Promise<Started> {
     const { driver, isRunning } = this.#parts
     if (!isRunning()) return Promise.reject(driver.stoppedError())
-    return reservedPrefix(command) ?? driver.append(this.#own(command))
+    return reservedPrefix(command) ?? this.#counted(command, driver.append(this.#own(command)))
+  }
+
+  /** Balsa's own commands are never refused: their callers limit what they keep, and the replica makes no copy. */
+  #refusal(command: Uint8Array): BalsaError | null {
+    return this.#parts.options.copiesCommands && isBytes(command) ? this.pendingBytes.refusal(command.length) : null
+  }
+
+  /** Without a leader, the copy of a command is kept until the core refuses it. With one, the leader's own limit applies. */
+  #counted<Value>(command: Uint8Array, call: Promise<Value>): Promise<Value> {
+    const { driver, options } = this.#parts
+    const isCounted = driver.core.leaderId === null && options.copiesCommands && isBytes(command)
+    return isCounted ? this.pendingBytes.during(command.length, call) : call
   }
 
   /** Returns the bytes that enter the log for a command. */

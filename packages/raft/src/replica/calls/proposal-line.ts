@@ -1,6 +1,8 @@
 import type { Clock } from '../../ports/clock.js'
-import type { CallOptions } from './calls.js'
+import { copyOfCommand } from '../command-copies.js'
+import { type CallOptions, isBytes } from './calls.js'
 import { Line } from './line.js'
+import type { PendingBytes } from './pending-bytes.js'
 import { hasTimedOut, HeldCall } from './pending-call.js'
 import { overloaded } from './proposals.js'
 import { type SentWrite, WriteWindow } from './write-window.js'
@@ -30,10 +32,9 @@ export class ProposalLine {
     const madeMs = this.#clock.now()
     const deadlineMs = Math.min(options?.timeoutMs ?? Infinity, (options?.untilMs ?? Infinity) - madeMs)
     if (this.#inFlight + this.#held.size === 0) this.#window.reset()
-    const hasTurn = this.#held.size === 0 && this.#inFlight < this.#window.size
     // `propose` refuses a call that has already ended, or whose deadline is not a number.
     if (!(deadlineMs > 0) || options?.signal?.aborted === true) return propose(options)
-    if (hasTurn) return this.#begin({ madeMs, deadlineMs }, propose(options))
+    if (this.#hasTurn) return this.#begin({ madeMs, deadlineMs }, propose(options))
     if (this.#inFlight + this.#held.size >= this.#maxPending) return Promise.reject(overloaded(`${this.#maxPending} commands are pending`))
     return new Promise((resolve, reject) => {
       const begin = (): void => resolve(this.#begin(call, propose({ ...options, untilMs: madeMs + deadlineMs })))
@@ -43,6 +44,42 @@ export class ProposalLine {
       })
       this.#held.add(call, null)
     })
+  }
+
+  /** Like `run`, for a command whose buffer the caller may reuse. If it must wait, it is copied, and counts toward `pendingBytes`. */
+  runCommand<Result, Options extends CallOptions>(
+    command: Uint8Array,
+    options: Options,
+    pendingBytes: PendingBytes,
+    propose: (command: Uint8Array, options: Options) => Promise<Result>,
+  ): Promise<Result> {
+    if (this.#hasTurn || !isBytes(command)) return this.run(options, (limited) => propose(command, limited))
+    const refusal = pendingBytes.refusal(command.length)
+    return refusal === null ? this.#runCopy(copyOfCommand(command), options, pendingBytes, propose) : Promise.reject(refusal)
+  }
+
+  #runCopy<Result, Options extends CallOptions>(
+    copy: Uint8Array,
+    options: Options,
+    pendingBytes: PendingBytes,
+    propose: (command: Uint8Array, options: Options) => Promise<Result>,
+  ): Promise<Result> {
+    let heldBytes = copy.length
+    const release = (): void => {
+      pendingBytes.remove(heldBytes)
+      heldBytes = 0
+    }
+    pendingBytes.add(heldBytes)
+    // Once the command has begun, the replica counts it.
+    const begin = (limited: Options): Promise<Result> => {
+      release()
+      return propose(copy, limited)
+    }
+    return this.run(options, begin).finally(release)
+  }
+
+  get #hasTurn(): boolean {
+    return this.#held.size === 0 && this.#inFlight < this.#window.size
   }
 
   #begin<Result>(call: Pick<HeldCall, 'madeMs' | 'deadlineMs'>, proposed: Promise<Result>): Promise<Result> {

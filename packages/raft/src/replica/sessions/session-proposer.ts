@@ -6,6 +6,7 @@ import { newStreamId } from '../../wire/replica-messages.js'
 import { AttemptOrder } from '../calls/attempt-order.js'
 import type { ProposeOptions } from '../calls/calls.js'
 import type { LeaderWait } from '../calls/leader-wait.js'
+import type { PendingBytes } from '../calls/pending-bytes.js'
 import { overloaded, type Proposed } from '../calls/proposals.js'
 import { isLeaderChange } from '../calls/retry.js'
 
@@ -16,6 +17,8 @@ interface Parts<Result> {
   readonly tag: Uint8Array
   readonly maxPending: number
   readonly leader: LeaderWait
+  /** Counts each command from its first attempt until it ends. The caller checks the limit. */
+  readonly pendingBytes?: PendingBytes
   /** Whether attempts start in call order. Needed if `propose` refuses a command that arrives before its predecessor. */
   readonly isOrdered?: boolean
   readonly propose: (command: Uint8Array, options: ProposeOptions) => Attempt<Result>
@@ -67,7 +70,7 @@ export class SessionProposer<Result> {
     return first.then(({ index, result }) => {
       if (result === 'forgotten' || !('result' in result)) return retry()
       this.#committedIndex = Math.max(this.#committedIndex, index)
-      this.#finish(sequence)
+      this.#finish(call)
       return result
     }, retry)
   }
@@ -78,6 +81,7 @@ export class SessionProposer<Result> {
     const { sequence, sinceIndex, bytes } = call
     const command = call.isEncoded ? (decodeSessionCommand(tag, bytes) as SessionCommand).command : bytes
     call.bytes = encodeSessionCommand(tag, { session: this.#session, sequence, floor: this.#floor, sinceIndex, command })
+    this.#parts.pendingBytes?.add(call.bytes.length - (call.isEncoded ? bytes.length : 0))
     call.isEncoded = true
     return propose(call.bytes, options)
   }
@@ -118,12 +122,13 @@ export class SessionProposer<Result> {
         cause,
       })
     } finally {
-      this.#finish(sequence)
+      this.#finish(call)
       if (turn !== undefined) order?.remove(turn)
     }
   }
 
-  #finish(sequence: number): void {
+  #finish({ sequence, bytes, isEncoded }: Call): void {
+    if (isEncoded) this.#parts.pendingBytes?.remove(bytes.length)
     this.#pending.delete(sequence)
     while (this.#floor < this.#nextSequence && this.#pending.get(this.#floor) === undefined) this.#floor++
   }
