@@ -12,7 +12,7 @@ import {
   type ReplicaEvent,
   type WaitCondition,
 } from '@balsa/raft'
-import { CONNECTED, copyOfCommand, FAIL, type Lifecycle, ProposalLine, RECOVERY } from '@balsa/raft/internal'
+import { CONNECTED, FAIL, type Lifecycle, PENDING_BYTES, ProposalLine, RECOVERY } from '@balsa/raft/internal'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
@@ -100,7 +100,7 @@ export class SupervisedReplica {
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {
     const { lifecycle, reopens } = this.#parts
     return {
-      propose: (command, call) => this.#propose(command, call ?? {}),
+      propose: (command, call) => this.#line.runCommand(command, call ?? {}, this.#current[PENDING_BYTES], this.#propose),
       read: (query, call) => this.#guard(this.#current.read(query, call), call),
       readWithAge: (query, call) => this.#guard(this.#current.readWithAge(query, call), call),
       readIndex: (call) => this.#guard(this.#current.readIndex(call), call),
@@ -122,17 +122,8 @@ export class SupervisedReplica {
     }
   }
 
-  #propose(command: Uint8Array, call: ProposeOptions): Promise<Proposed<unknown>> {
-    let bytes = command
-    let hasBegun = false
-    const proposed = this.#line.run(call, (limited) => {
-      hasBegun = true
-      return this.#guard(this.#current.propose(bytes, limited), limited)
-    })
-    // The replica copies a command only when it begins, and the caller may reuse its buffer before that.
-    if (!hasBegun) bytes = copyOfCommand(command)
-    return proposed
-  }
+  readonly #propose = (command: Uint8Array, call: ProposeOptions): Promise<Proposed<unknown>> =>
+    this.#guard(this.#current.propose(command, call), call)
 
   async #close(options?: CloseOptions): Promise<void> {
     // Close the replica as well as the lifecycle, so that the replica rejects new calls at once and transfers leadership itself.
@@ -212,6 +203,6 @@ function delegate<Own extends object>(current: () => Replica, own: Own): Replica
         : { get: (): unknown => Reflect.get(current(), name) }
     Object.defineProperty(prototype, name, { ...descriptor, configurable: true })
   }
-  for (const key of [RECOVERY, CONNECTED] as const) Object.defineProperty(prototype, key, { get: () => current()[key] })
+  for (const key of [RECOVERY, CONNECTED, PENDING_BYTES] as const) Object.defineProperty(prototype, key, { get: () => current()[key] })
   return Object.assign(Object.create(prototype) as Replica, own)
 }
