@@ -1,10 +1,15 @@
 import type { BalsaError } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
+import type { Instance } from './instance.js'
 import { simulate } from './simulation/simulate.js'
 
 type State = { list: number[] }
 const commands = { push: (state: State, value: number, _ballast?: Uint8Array) => void state.list.push(value) }
 const program = () => ({ initial: { list: [] }, commands })
+
+const CORE = { maxUncommittedBytes: 1024 * 1024 }
+/** Eight commands with this argument exceed `CORE`'s limit. */
+const BALLAST = new Uint8Array(128 * 1024)
 
 const codeOf = (call: Promise<unknown>): Promise<string> =>
   call.then(
@@ -14,7 +19,7 @@ const codeOf = (call: Promise<unknown>): Promise<string> =>
 
 /** Cuts a follower off from the others, and waits until it has noticed. */
 async function withoutQuorum() {
-  const simulation = await simulate<State>(program)
+  const simulation = await simulate<State>(program, { core: CORE })
   const { cluster } = simulation
   await simulation.switched()
   const member = await simulation.follower()
@@ -63,5 +68,48 @@ describe('calls that wait for a leader', () => {
     cluster.heal()
     expect(await settled(cluster, [first, last])).toEqual(['ok', 'ok'])
     expect((await states())[0]?.list).toEqual([0, 2])
+  })
+})
+
+describe('a burst of large commands', () => {
+  const burst = (member: Instance): Promise<string>[] =>
+    Array.from({ length: 40 }, (_, at) => codeOf(member.call('push', [at, BALLAST], {})))
+  const FIRST_EIGHT = [...Array<string>(8).fill('ok'), ...Array<string>(32).fill('OVERLOADED')]
+
+  it('is refused beyond the limit without a quorum, before the arguments are read', async () => {
+    const { cluster, alone, states } = await withoutQuorum()
+    const calls = burst(alone)
+    expect(await codeOf(alone.call('push', [() => 'not serializable'], {}))).toBe('OVERLOADED')
+    const read = codeOf(alone.read(() => null, {}))
+
+    cluster.heal()
+    expect(await settled(cluster, calls)).toEqual(FIRST_EIGHT)
+    expect(await settled(cluster, [read])).toEqual(['ok'])
+    expect((await states())[0]?.list).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
+  })
+
+  it.each(['leader', 'follower'])('succeeds on the %s of a healthy cluster', async (role) => {
+    const { cluster, instance, follower, switched } = await simulate<State>(program, { core: CORE })
+    await switched()
+    const calls = burst(instance(await (role === 'leader' ? cluster.leader() : follower())))
+    expect(new Set(await settled(cluster, calls))).toEqual(new Set(['ok']))
+  })
+
+  it('succeeds in a healthy cluster that has not elected its first leader', async () => {
+    const { cluster, instance } = await simulate<State>(program, { core: CORE, awaitsReady: false })
+    await cluster.until(() => instance(1) !== undefined)
+    expect(cluster.status(1).leaderId).toBeNull()
+    expect(new Set(await settled(cluster, burst(instance(1))))).toEqual(new Set(['ok']))
+  })
+
+  it('is cut to the limit on a member that finds no leader after its start', async () => {
+    const { cluster, instance } = await simulate<State>(program, { core: CORE, awaitsReady: false })
+    cluster.partition([1])
+    await cluster.until(() => instance(1) !== undefined)
+    const calls = burst(instance(1))
+    await cluster.advance(6000)
+    expect(await codeOf(instance(1).call('push', [40], {}))).toBe('OVERLOADED')
+    cluster.heal()
+    expect(await settled(cluster, calls)).toEqual(FIRST_EIGHT)
   })
 })
