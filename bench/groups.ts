@@ -2,10 +2,11 @@
  * npm run bench -- groups [options]
  *
  * Runs many groups on three hosts, which are processes on loopback with a secret, exactlyOnce and a state machine that counts bytes.
- * Then compares one busy group among the idle ones with a lone Replica that has the same options. It needs Linux.
+ * Then compares one busy group among the idle ones with a lone Replica that has the same options, and a group's follower with a fourth host
+ * that has no member of it. It needs Linux.
  *
  *   --groups N       the number of groups (300)
- *   --busy           run only the comparison, with 41 turns by default
+ *   --busy           run only the comparisons, with 41 turns by default
  *   --only LIST      loads of the busy group, as BYTES:CALLERS
  *   --rounds N       turns for each load and side (11)
  *   --turn-ms N      the length of a turn (350)
@@ -41,10 +42,10 @@ const directory = scratchDirectory()
 const secret = randomBytes(32).toString('hex')
 
 /** Returns a function that starts one process of a new cluster. */
-async function clusterOf(kind: 'host' | 'lone') {
-  const addresses = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
+async function clusterOf(kind: 'host' | 'lone', ids = IDS) {
+  const addresses = Object.fromEntries((await freePorts(ids.length)).map((port, at) => [ids[at], `${HOST}:${port}`]))
   return async (id: string) => {
-    const dataDir = join(directory, `${kind}-${id}`)
+    const dataDir = join(directory, `${kind}-${ids.length}-${id}`)
     const child = fork(join(root, 'bench/load/groups-member.ts'), [JSON.stringify({ kind, addresses, id, dataDir, secret })])
     process.prependListener('exit', () => child.kill('SIGKILL'))
     child.on('exit', () => child.killed || process.exit(1))
@@ -136,5 +137,22 @@ const sides = new Map([
   ['group', sideOf(hosts)],
   ['lone', lone],
 ])
-await compare(sides, [['group', 'lone']], { ...flags, rounds: flags.rounds ?? (flags.busy ? '41' : '11') })
+const turns = { ...flags, rounds: flags.rounds ?? (flags.busy ? '41' : '11') }
+await compare(sides, [['group', 'lone']], turns)
+
+const startFour = await clusterOf('host', [...IDS, 'd'])
+const [first, second, , fourth] = await Promise.all([startFour('a'), startFour('b'), startFour('c'), startFour('d')])
+await first.ask('createOn', 'routed', IDS)
+await settledLeaders(first)
+const follower = (await first.ask<{ leader: string }[]>('list'))[0]?.leader === 'a' ? second : first
+const through =
+  ({ ask }: Member): Side =>
+  (load, ms) =>
+    ask<number>('forwardedRate', 'routed', load, ms)
+console.log('\nCalls through a host without a member. The target is 0.7 for concurrent calls.\n')
+const routes = new Map([
+  ['client', through(fourth)],
+  ['follower', through(follower)],
+])
+await compare(routes, [['client', 'follower']], turns)
 process.exit()

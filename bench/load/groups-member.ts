@@ -23,6 +23,15 @@ const calls = {
   async write(names: string[]) {
     await Promise.all(names.map(async (name) => (await opened.group(name)).propose(new Uint8Array(1))))
   },
+  createOn: (name: string, hosts: string[]) => opened.create(name, { hosts }),
+  /** Proposes through this host's own follower, or through its client if it has no member. Returns 0 on the leader. */
+  async forwardedRate(name: string, load: string, ms: number) {
+    const replica = await opened.group(name).catch(() => null)
+    const caller = replica ?? opened.client(name)
+    const [bytes = 0, callers = 0] = load.split(':').map(Number)
+    const command = new Uint8Array(bytes)
+    return replica?.role === 'leader' ? 0 : rateOf(() => caller.propose(command), callers, ms)
+  },
   list: () => opened.list({ stale: true }),
   /** Returns 0 unless this process leads. */
   async rate(name: string, load: string, ms: number) {

@@ -5,6 +5,11 @@ import { mkdtempDisposable, open, writeFile } from 'node:fs/promises'
 import { backup, DatabaseSync } from 'node:sqlite'
 import { COMMANDS, parse, SCHEMA, statement } from './ledger.mjs'
 
+export const VERSIONS = {
+  machineVersion: Math.max(...COMMANDS.values().map(({ version }) => version)),
+  commandVersion: (command) => parse(command).version,
+}
+
 function connect(file) {
   const db = new DatabaseSync(file, { timeout: 60_000 })
   db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; ${SCHEMA}`)
@@ -27,8 +32,7 @@ export function openLedger(directory) {
   }
   return {
     durable: { appliedIndex, flush, close: () => db.close() },
-    machineVersion: Math.max(...COMMANDS.values().map(({ version }) => version)),
-    commandVersion: (command) => parse(command).version,
+    ...VERSIONS,
     query: () => statement(sql),
     stateFingerprint: () => hash('sha256', JSON.stringify(statement(sql))),
     apply(batch) {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Host } from 'balsa'
-import { openLedger } from './machine.mjs'
+import { openLedger, VERSIONS } from './machine.mjs'
 
 const { DATA = 'data', HOSTS = '{"a": "127.0.0.1:7001", "b": "127.0.0.1:7002", "c": "127.0.0.1:7003"}', OPTIONS = '{}' } = process.env
 const [, , id, port, joinAs] = process.argv
@@ -20,8 +20,8 @@ const host = await Host.open({
 })
 
 const routes = {
-  'POST write': async ([tenant], body) => (await (await host.group(tenant)).propose(body, { timeoutMs: 10_000 })).result,
-  'GET read': async ([tenant]) => (await host.group(tenant)).read(null, { timeoutMs: 10_000 }),
+  'POST write': async ([tenant], body) => (await host.client(tenant, VERSIONS).propose(body)).result,
+  'GET read': ([tenant]) => host.client(tenant).read(null),
   'GET list': () => host.list(),
   'POST create': ([tenant]) => host.create(tenant),
   'POST delete': ([tenant]) => host.delete(tenant),

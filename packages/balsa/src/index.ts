@@ -117,7 +117,16 @@ export { type TestStore, testStore, type TestStoreOptions } from '@balsa/node/in
 export { connect, type ConnectOptions, type SecretConnectOptions } from '@balsa/node/internal'
 export { type NodeReplicaOptions, type OpenReplicaOptions, Replica } from '@balsa/node/internal'
 export type { NodeReplica } from '@balsa/node/internal'
-export { type GroupContext, type GroupInfo, Host, type HostCallOptions, type HostOptions } from '@balsa/node/internal'
+export {
+  type GroupCallOptions,
+  type GroupClient,
+  type GroupClientOptions,
+  type GroupContext,
+  type GroupInfo,
+  Host,
+  type HostCallOptions,
+  type HostOptions,
+} from '@balsa/node/internal'
 export type { ManagedStore } from '@balsa/node/internal'
 export type { BackupInfo, ManagementOptions, StoreStatus } from '@balsa/node/internal'
 export { openStore, type MemberOrClientOptions, type OpenStoreOptions } from '@balsa/node/internal'

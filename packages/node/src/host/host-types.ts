@@ -4,6 +4,7 @@ import type { GroupInfo } from '@balsa/raft/internal'
 import type { OpenReplicaOptions } from '../node-replica.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { MachineFactory } from '../replica/user-machine.js'
+import type { GroupClient, GroupClientOptions } from './client-types.js'
 
 export type { GroupInfo }
 
@@ -48,6 +49,11 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
    * @throws GROUP_UNKNOWN, GROUP_ELSEWHERE, DEADLINE, or STOPPED with the error that stopped the member as its `cause`.
    */
   group(name: string, options?: HostCallOptions): Promise<NodeReplica<Result, Query, Answer>>
+  /**
+   * Returns the calls of a group, which work whether or not this host has a member of it. You can keep it for as long as the group exists.
+   * @throws INVALID.
+   */
+  client(name: string, versions?: GroupClientOptions): GroupClient<Result, Query, Answer>
   /** Lists all groups by name, with their state on this host. With `stale` it needs no majority, and may lack recent changes. */
   list(options?: HostCallOptions & { readonly stale?: boolean }): Promise<GroupInfo[]>
   /**

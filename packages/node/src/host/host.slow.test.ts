@@ -166,3 +166,37 @@ it('names the option that is wrong', async () => {
   await expect(Host.open({ ...options, id: 'z' })).rejects.toThrow('hosts does not list')
   await expect(Host.open({ ...options, stateMachine: counter() as never })).rejects.toThrow('stateMachine must be a function')
 })
+
+it('serves a group through a host that has no member of it', { timeout: 60_000 }, async () => {
+  const [addressA = '', addressB = ''] = await freeAddresses(2)
+  class Seat {}
+  const stateMachine = (): StateMachine => ({
+    ...counter(),
+    apply: (batch) => batch.map(({ command }) => (command[0] === 0 ? new Seat() : { at: new Date(0), bytes: command.slice(0, 1) })),
+    query: (query) => (query === 'seat' ? new Seat() : query === 'large' ? new Uint8Array(9 * 2 ** 20) : query),
+  })
+  const open = (id: string) =>
+    Host.open({ id, hosts: { a: addressA, b: addressB }, dataDir: join(root, id), stateMachine, exactlyOnce: true })
+  const [a, b] = await Promise.all([open('a'), open('b')])
+  running.push(a as Counters, b as Counters)
+  await a.create('acme', { hosts: ['a'] })
+  await expect(b.group('acme')).rejects.toMatchObject({ code: 'GROUP_ELSEWHERE' })
+  for (const client of [a.client('acme'), b.client('acme')]) {
+    expect((await client.propose(Uint8Array.of(1))).result).toEqual({ at: new Date(0), bytes: Uint8Array.of(1) })
+    expect(await client.read(new Map([[1n, undefined]]))).toEqual(new Map([[1n, undefined]]))
+    await expect(client.propose(Uint8Array.of(0))).rejects.toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      message: expect.stringContaining('was applied'),
+    })
+    await expect(client.read('seat')).rejects.toMatchObject({ code: 'INVALID' })
+    await expect(client.read('large')).rejects.toMatchObject({ code: 'TOO_LARGE' })
+    await expect(client.read(null, { timeoutMs: 1 } as never)).rejects.toMatchObject({ code: 'INVALID' })
+    await expect(client.read(null, { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'ABORTED' })
+    await expect(client.waitFor({ index: 1e6 }, { deadlineMs: 50 })).rejects.toMatchObject({ code: 'DEADLINE' })
+  }
+  // More than the link's queues hold.
+  const client = b.client('acme')
+  await client.waitFor('caught-up')
+  const burst = Array.from({ length: 160 }, () => client.propose(new Uint8Array(512 * 1024).fill(1), { deadlineMs: 50_000 }))
+  expect(new Set((await Promise.all(burst)).map(({ index }) => index)).size).toBe(160)
+})

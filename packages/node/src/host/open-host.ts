@@ -5,7 +5,7 @@
 import { NodeClock } from '@balsa/host'
 import { type NodePorts, removeDirectory } from '@balsa/host/internal'
 import { BalsaError, type Replica } from '@balsa/raft'
-import { GroupHost, GroupList, HOST_TIMEOUTS, LIST_RESULTS, type ListResult, SharedLink } from '@balsa/raft/internal'
+import { callSettingsOf, GroupHost, GroupList, HOST_TIMEOUTS, LIST_RESULTS, type ListResult, SharedLink } from '@balsa/raft/internal'
 import { checkOptions, invariant, messageOf, type OptionKind } from '@balsa/util/internal'
 import type { Cluster } from '../cluster-options.js'
 import { errorsAsWarnings } from '../embedded/opening.js'
@@ -15,6 +15,8 @@ import { openNodeMember, warnerOf } from '../replica/node-member.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { SupervisedReplica } from '../replica/supervised-replica.js'
 import { hostMetrics } from './host-metrics.js'
+import { valueCodec } from '../replica/values.js'
+import { checkVersions, clientCalls } from './client-calls.js'
 import type { Host, HostCallOptions, HostOptions } from './host-types.js'
 import { LinkFailures } from './link-failures.js'
 import { openGroup } from './open-group.js'
@@ -75,6 +77,7 @@ export async function openHost<Result, Query, Answer>(
     list,
     listReplica: () => member.replica as Replica<ListResult>,
     heartbeatIntervalMs: timeouts.heartbeatIntervalMs,
+    calls: callSettingsOf(settings, valueCodec()),
     replaceLostDisk: cluster.replaceLostDisk === true,
     openMember: (group) => openGroup(plan, group),
     removeDirectory: (path) => removeDirectory(plan.ports.fileSystem, path),
@@ -122,6 +125,7 @@ function hostCalls<Result, Query, Answer>(
     closed: list.closed,
     create: async (name, options = {}) => groups.create(name, { ...limitOf('create', options, { hosts: 'any' }), hosts: options.hosts }),
     group: async (name, options = {}) => groups.group(name, limitOf('group', options)),
+    client: (name, versions = {}) => clientCalls(groups.client(name, checkVersions(versions))),
     list: async (options = {}) => groups.list({ ...limitOf('list', options, { stale: 'boolean' }), stale: options.stale === true }),
     move: async (name, options) => {
       const limit = limitOf('move', options ?? {}, { from: 'string', to: 'string' })

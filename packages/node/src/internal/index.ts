@@ -31,6 +31,7 @@ export {
   unserializable,
 } from '../replica/kinds.js'
 export { Host } from '../host/host.js'
+export type { GroupCallOptions, GroupClient, GroupClientOptions } from '../host/client-types.js'
 export type { GroupContext, GroupInfo, HostCallOptions, HostOptions } from '../host/host-types.js'
 export type { NodeReplica } from '../replica/node-replica-type.js'
 export {

@@ -3,6 +3,9 @@ import { BalsaError, invariant } from '@balsa/util/internal'
 import { formatId, type MemberId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
+import type { Replica } from '../replica/replica.js'
+import { GroupCalls } from './calls/group-calls.js'
+import { GroupClient, type ProgramVersions } from './calls/group-client.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, unknownGroup } from './group-list.js'
 import type { LocalMember } from './local-member.js'
 import { restoreFiles } from './member-files.js'
@@ -57,13 +60,25 @@ const unfinished = (what: string): BalsaError =>
 export class GroupHost<Opened extends OpenedMember> {
   readonly #ports: HostPorts<Opened>
   readonly #reconciler: Reconciler<Opened>
+  readonly #calls: GroupCalls
   readonly #waiters = new Set<() => void>()
   #closing: Promise<void> | null = null
 
   /** Starts opening the groups that the local list has. The list's member must have started. */
   constructor(ports: HostPorts<Opened>) {
     this.#ports = ports
-    this.#reconciler = new Reconciler(ports, () => this.#wake())
+    this.#calls = ports.link.calls = new GroupCalls({
+      ...ports,
+      catchUp: async (options) => {
+        this.#requireOpen()
+        await ports.listReplica().waitFor('caught-up', options)
+      },
+      memberWith: (id) => this.#memberWith(id),
+    })
+    this.#reconciler = new Reconciler(ports, () => {
+      this.#calls.followList()
+      this.#wake()
+    })
   }
 
   /** The members that have opened and were not deleted since, with the names of their groups. */
@@ -91,6 +106,12 @@ export class GroupHost<Opened extends OpenedMember> {
     if (this.#ownIn(this.#ports.list.groups.get(name)).length === 0) await this.#catchUp(limit)
     const late = (): BalsaError => new BalsaError('DEADLINE', `${quoted(name)} has not opened on this host yet`)
     return this.#until(() => this.#find(name), limit, late)
+  }
+
+  /** Returns the calls of a group, which work on any host. */
+  client(name: string, versions: ProgramVersions = {}): GroupClient {
+    requireName(name)
+    return new GroupClient(this.#calls, name, versions)
   }
 
   async list({ stale, ...limit }: Limit & { readonly stale: boolean }): Promise<GroupInfo[]> {
@@ -183,7 +204,7 @@ export class GroupHost<Opened extends OpenedMember> {
 
   /** Hands over each leadership, and closes the groups. Close the list's member afterwards, because its transport carries them. */
   close(): Promise<void> {
-    this.#closing ??= this.#reconciler.close()
+    this.#closing ??= this.#calls.close().then(() => this.#reconciler.close())
     this.#wake()
     return this.#closing
   }
@@ -288,6 +309,18 @@ export class GroupHost<Opened extends OpenedMember> {
     for (const { id } of this.#ownIn(group)) this.#reconciler.members.delete(id)
     this.#reconciler.schedule()
     return undefined
+  }
+
+  /** Opens the member again if the application has closed it. */
+  #memberWith(id: MemberId): Replica | BalsaError {
+    const local = this.#ports.list.retired.has(id) ? undefined : this.#reconciler.members.get(id)
+    if (local?.state === 'running' && local.replica !== null) return local.replica
+    if (local?.state === 'stopped' && local.error === null) {
+      this.#reconciler.members.delete(id)
+      this.#reconciler.schedule()
+    }
+    const reason = local?.error ? `has stopped: ${local.error.message}` : 'is not open'
+    return new BalsaError('UNAVAILABLE', `its member on ${this.#ports.name} ${reason}`, { hint: local?.error?.hint })
   }
 
   async #untilServing(name: string, id: number, limit: Limit, late: BalsaError): Promise<void> {

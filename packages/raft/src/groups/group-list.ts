@@ -25,6 +25,8 @@ export interface ListedGroup {
   readonly votes: readonly Succession[]
   /** The members that start with the initial configuration. A restored group has none: only the member with the state may lead at first. */
   readonly founders: readonly HostedMember[]
+  /** If a restore has replaced a group: the id that the first group of that line had. */
+  readonly firstId?: number
 }
 
 /** The ids that the chosen hosts had in the list's own configuration. A name would not do, because a removed host's can be used again. */
@@ -87,6 +89,7 @@ const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().
 export const LIST_RESULTS: ResultCodec<ListResult> = { encode: encodeJson, decode: (bytes) => decodeJson(bytes) as ListResult }
 
 export const lastOf = (succession: Succession): HostedMember => succession.at(-1) as HostedMember
+export const firstIdOf = ({ id, firstId }: ListedGroup): number => firstId ?? id
 export const hostsOf = ({ votes }: ListedGroup): string[] => votes.map((succession) => lastOf(succession).host)
 
 /** Four members tolerate no more failures than three. A group of two has none to spare, because it would lose its second copy. */
@@ -188,7 +191,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     switch (command.type) {
       case 'create':
         if (this.#groups.has(command.name)) return refuse('GROUP_EXISTS', `there is a group ${JSON.stringify(command.name)} already`)
-        return this.#add(command, command.members)
+        return this.#add(command, { founders: command.members })
       case 'delete':
         return this.#groups.has(command.name) ? this.#delete(command.name) : refuseUnknown(command.name)
       case 'claim':
@@ -228,8 +231,11 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     return refuse('INVALID', `${removal.host} still has a member of the group ${JSON.stringify(group.name)}${more}`, hint)
   }
 
-  #add({ name, id, members }: Extract<ListCommand, { readonly members: unknown }>, founders: readonly HostedMember[]): ListResult {
-    this.#putRanked({ id, name, founders, votes: members.map((member) => [member]) })
+  #add(
+    { name, id, members }: Extract<ListCommand, { readonly members: unknown }>,
+    origin: Pick<ListedGroup, 'founders' | 'firstId'>,
+  ): ListResult {
+    this.#putRanked({ id, name, ...origin, votes: members.map((member) => [member]) })
     return {}
   }
 
@@ -257,8 +263,9 @@ export class GroupList implements StateMachine<ListResult, void, void> {
 
   #restore(command: Extract<ListCommand, { readonly type: 'restore' }>): ListResult {
     if (this.#unstage(command.members[0]?.id).length === 0) return refuse('ABORTED', 'the restore was abandoned')
+    const former = this.#groups.get(command.name)
     const result = this.#delete(command.name)
-    this.#add(command, [])
+    this.#add(command, { founders: [], ...(former && { firstId: firstIdOf(former) }) })
     return result
   }
 

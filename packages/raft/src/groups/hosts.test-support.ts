@@ -13,8 +13,9 @@ import { ManualClock } from '../testing/memory/manual-clock.js'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { MemoryNetwork } from '../testing/memory/memory-transport.js'
 import { SeededRandom } from '../testing/memory/seeded-random.js'
+import { callSettingsOf } from './calls/call-ports.js'
 import { GroupHost } from './group-host.js'
-import { GroupList, LIST_RESULTS, type ListResult } from './group-list.js'
+import { encodeJson, GroupList, LIST_RESULTS, type ListResult } from './group-list.js'
 import { HOST_TIMEOUTS, type OpenedMember } from './ports.js'
 import { SharedLink } from './shared-link.js'
 
@@ -22,12 +23,14 @@ import { SharedLink } from './shared-link.js'
 export const POISON = 255
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined }
 
+const JSON_VALUES = { encode: encodeJson, decode: (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes)) }
+
 export async function* chunksOf(...values: number[]): AsyncGenerator<Uint8Array> {
   yield Uint8Array.from(values)
 }
 
 /** Keeps the first byte of each command. */
-function byteList(host: string): StateMachine<unknown, unknown, number[]> {
+export function byteList(host: string): StateMachine<unknown, unknown, number[]> {
   let values: number[] = []
   return {
     apply: (batch) =>
@@ -85,6 +88,7 @@ export class TestHost {
   groups!: GroupHost<Running>
   list!: GroupList
   listMember!: Running
+  machine = (): StateMachine => byteList(this.name)
   readonly #hosts: TestHosts
   /** The memory file system does not list directories. */
   readonly #roots = new Set<string>()
@@ -130,9 +134,14 @@ export class TestHost {
       link,
       list,
       listReplica: () => listMember.replica as Replica<ListResult>,
+      calls: callSettingsOf({ exactlyOnce: this.#hosts.exactlyOnce, ...this.#hosts.limits }, JSON_VALUES),
       replaceLostDisk,
       openMember: ({ settings, onReplica, ...member }) =>
-        runMember({ ...ports, ...member }, () => ({ ...settings, stateMachine: byteList(name), exactlyOnce: true }), onReplica),
+        runMember(
+          { ...ports, ...member },
+          () => ({ ...settings, stateMachine: this.machine(), exactlyOnce: this.#hosts.exactlyOnce }),
+          onReplica,
+        ),
       removeDirectory: (path) => this.removeFiles(path, fileSystem),
     })
   }
@@ -188,6 +197,9 @@ export class TestHosts {
   readonly network: MemoryNetwork
   readonly all: readonly TestHost[]
   readonly founders: readonly Member[]
+  exactlyOnce = true
+  /** The limits of the hosts' clients. */
+  limits: Pick<ReplicaSettings<unknown, unknown, unknown>, 'limits' | 'core'> = {}
 
   constructor(names: string, seed = 1) {
     this.random = new SeededRandom(seed)

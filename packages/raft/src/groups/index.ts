@@ -1,3 +1,5 @@
+export { callSettingsOf } from './calls/call-ports.js'
+export type { GroupClient } from './calls/group-client.js'
 export { GroupHost, type GroupInfo } from './group-host.js'
 export { GroupList, LIST_RESULTS, type ListResult } from './group-list.js'
 export { type GroupMemberPorts, HOST_TIMEOUTS } from './ports.js'

@@ -3,6 +3,7 @@ import type { AbortSignalLike, BalsaError } from '@balsa/util/internal'
 import type { MemberLogger, MemberPorts, ReplicaSettings } from '../member/options.js'
 import type { CloseOptions, Replica } from '../replica/replica.js'
 import type { TICKS } from '../replica/scheduling/driver-timers.js'
+import type { CallSettings } from './calls/call-ports.js'
 import type { GroupList, ListResult } from './group-list.js'
 import type { SharedLink } from './shared-link.js'
 
@@ -41,6 +42,7 @@ export interface HostPorts<Opened extends OpenedMember> extends Pick<MemberPorts
   listReplica(): ListReplica
   /** The heartbeat interval of the groups. */
   readonly heartbeatIntervalMs: number
+  readonly calls: CallSettings
   /** Whether a member whose directory is lost is replaced without a call. */
   readonly replaceLostDisk: boolean
   /** Starts a `Lifecycle`. Nothing stays open if it fails. */

@@ -11,12 +11,28 @@ import { assumedVersion } from '../replica/peers/peer-versions.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import { FairLane } from './fair-lane.js'
 import { GroupTransport, type HostLink } from './group-transport.js'
-import { decodeLinkMessage, encodeMark, encodeParcels, isLinkMessage, LinkMessage, type Parcel, parcelBytes } from './link-messages.js'
+import {
+  decodeLinkMessage,
+  encodeMark,
+  encodeParcels,
+  isLinkMessage,
+  LinkMessage,
+  type Parcel,
+  parcelBytes,
+  ParcelKind,
+} from './link-messages.js'
 
 /** Gathered control messages leave at once when they reach this size. */
 const MAX_GATHERED_BYTES = 256 * 1024
 
+interface CallReceiver {
+  receive(host: MemberId, parcel: Parcel): void
+  onHostLost(host: MemberId): void
+}
+
 export class SharedLink implements HostLink {
+  /** Gets the requests and responses of the groups' calls. Until it is set they are dropped, and their callers ask again. */
+  calls: CallReceiver | null = null
   readonly #clock: Clock
   readonly #members = new Map<MemberId, GroupTransport>()
   /** The control messages of this turn, by host. */
@@ -106,6 +122,7 @@ export class SharedLink implements HostLink {
   #lose(host: MemberId): void {
     for (const lane of Object.values(this.#lanes.get(host) ?? {})) lane.close()
     this.#lanes.delete(host)
+    this.calls?.onHostLost(host)
     if (this.#heard.delete(host)) for (const member of this.#members.values()) member.onHostLost(host)
   }
 
@@ -113,13 +130,18 @@ export class SharedLink implements HostLink {
     const message = tryDecode(decodeLinkMessage, bytes)
     if (message === null || this.#transport === null) return
     this.#heard.add(host)
-    // A parcel for an unknown member is dropped. That member is not open yet, or its group was deleted.
-    if (message.type === 'parcels') for (const parcel of message.parcels) this.#members.get(parcel.to)?.receive(host, parcel)
+    if (message.type === 'parcels') for (const parcel of message.parcels) this.#deliver(host, parcel)
     else if (message.type === 'mark') this.#transmit(host, 'control', encodeMark(LinkMessage.echo, message.lane, message.position))
     else this.#lanes.get(host)?.[message.lane]?.onEcho(message.position)
   }
 
-  /** A member that is replaced on its own host talks to its successor there. */
+  #deliver(host: MemberId, parcel: Parcel): void {
+    if (parcel.kind === ParcelKind.requests || parcel.kind === ParcelKind.responses) this.calls?.receive(host, parcel)
+    // A parcel for an unknown member is dropped. That member is not open yet, or its group was deleted.
+    else this.#members.get(parcel.to)?.receive(host, parcel)
+  }
+
+  /** A host calls its own members, and a member that is replaced on its own host talks to its successor there. */
   #transmit(host: MemberId, lane: Lane, bytes: Uint8Array): void {
     if (host === this.#own) this.#clock.defer(() => this.#receive(host, bytes))
     else this.#transport?.send(host, lane, bytes)

@@ -4,6 +4,7 @@
  */
 import { BalsaError, crc32, type Replica, type StateMachine } from '@balsa/raft'
 import {
+  callSettingsOf,
   GroupHost,
   GroupList,
   type GroupMemberPorts,
@@ -78,6 +79,7 @@ export class SimHost implements Service {
       list: this.list,
       listReplica: () => listReplica,
       heartbeatIntervalMs: member.world.options.core.heartbeatIntervalMs ?? 0,
+      calls: callSettingsOf({ exactlyOnce: NUMBER_RESULTS }, NUMBER_RESULTS),
       replaceLostDisk: true,
       openMember: (ports) => this.#open(ports),
       removeDirectory: (path) => this.life.port.removeDirectory(path),

@@ -5,7 +5,7 @@ import { copyOfCommand } from '../command-copies.js'
 import type { Driver } from '../driver.js'
 import type { ResolvedReplicaOptions } from '../options.js'
 import { LostResults } from '../sessions/lost-results.js'
-import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
+import { decodeSessionCommand, EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
 import { SessionMachine } from '../sessions/session-machine.js'
 import { SessionProposer } from '../sessions/session-proposer.js'
 import type { SessionOutcome } from '../sessions/session-table.js'
@@ -15,6 +15,17 @@ import { LeaderWait } from './leader-wait.js'
 import { PendingBytes } from './pending-bytes.js'
 import type { Proposed, Started } from './proposals.js'
 import type { Waits } from './waits.js'
+
+export const RELAY: unique symbol = Symbol('relay')
+
+/** A command of another process, which retries it by itself. */
+export interface RelayedCommand {
+  readonly bytes: Uint8Array
+  /** Whether `bytes` begin with the header of that process's session. */
+  readonly hasSession: boolean
+  /** The version that the command needs, if that process has stated one. */
+  readonly machineVersion: number | undefined
+}
 
 interface Parts {
   readonly clock: Clock
@@ -44,6 +55,7 @@ export class Commands<Result> {
   readonly #parts: Parts
   /** Retries commands for `exactlyOnce`. Null if that option is off. */
   readonly #session: SessionProposer<Result> | null = null
+  readonly #lostResults: LostResults<Result> | null = null
 
   constructor(parts: Parts) {
     const { machine, driver, waits, options } = parts
@@ -53,6 +65,7 @@ export class Commands<Result> {
     const leader = new LeaderWait(parts.clock, waits)
     this.gate = new VersionGate({ ...parts, leader, submit: (command, call) => this.#submit(command, call) })
     if (!(machine instanceof SessionMachine)) return
+    this.#lostResults = new LostResults<Result>(driver, waits, machine as SessionMachine<Result, unknown, unknown>)
     this.#session = new SessionProposer<Result>({
       ...parts,
       leader,
@@ -60,7 +73,7 @@ export class Commands<Result> {
       tag: EXACTLY_ONCE_TAG,
       maxPending: options.limits.maxPendingProposals,
       propose: (command, call) => this.#submit<SessionOutcome<Result>>(command, call),
-      findResult: new LostResults<Result>(driver, waits, machine as SessionMachine<Result, unknown, unknown>).find,
+      findResult: this.#lostResults.find,
     })
   }
 
@@ -80,6 +93,22 @@ export class Commands<Result> {
       return reservedPrefix(command) ?? this.#counted(command, this.#submit(this.#own(command), options))
     const forward = !this.#parts.driver.core.isWitness && (options?.forward ?? this.#parts.options.forwarding)
     return this.#session.propose(command, { ...options, forward })
+  }
+
+  async relay({ bytes, hasSession, machineVersion }: RelayedCommand, options: CallOptions): Promise<SessionOutcome<Result>> {
+    if (hasSession !== (this.#lostResults !== null))
+      throw new BalsaError('UNSUPPORTED', 'the hosts differ in their option exactlyOnce', { hint: 'Enable it on all of them.' })
+    const header = hasSession ? decodeSessionCommand(EXACTLY_ONCE_TAG, bytes) : null
+    const refusal = this.#refusal(bytes)
+    if (refusal !== null) throw refusal
+    const waiting =
+      (header === null ? reservedPrefix(bytes) : null) ?? this.gate.admitFor(header?.command ?? bytes, machineVersion, options)
+    if (waiting !== null) await waiting
+    const proposed = await this.#submit<Result | SessionOutcome<Result>>(this.#own(bytes), { ...options, forward: true })
+    if (header === null) return proposed as Proposed<Result>
+    const outcome = proposed.result as SessionOutcome<Result>
+    if (outcome === 'forgotten' || 'result' in outcome) return outcome
+    return this.#lostResults?.find(header.session, header.sequence, outcome) ?? outcome
   }
 
   start(command: Uint8Array): Promise<Started> {

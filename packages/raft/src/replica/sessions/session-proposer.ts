@@ -16,7 +16,7 @@ interface Parts<Result> {
   /** The tag of the `SessionMachine` behind `propose`. */
   readonly tag: Uint8Array
   readonly maxPending: number
-  readonly leader: LeaderWait
+  readonly leader: Pick<LeaderWait, 'retry'>
   /** Counts each command from its first attempt until it ends. The caller checks the limit. */
   readonly pendingBytes?: PendingBytes
   /** Whether attempts start in call order. Needed if `propose` refuses a command that arrives before its predecessor. */
@@ -134,7 +134,7 @@ export class SessionProposer<Result> {
   }
 }
 
-function requireResult<Result>(outcome: Applied<Result>): Proposed<Result> {
+export function requireResult<Result>(outcome: Applied<Result>): Proposed<Result> {
   if ('result' in outcome) return outcome
   throw new BalsaError('OUTCOME_UNKNOWN', `the command was applied at index ${outcome.index}, but no member has kept its result`, {
     hint: 'Do not repeat the command. If results are not plain data, pass exactlyOnce: { encode, decode }.',

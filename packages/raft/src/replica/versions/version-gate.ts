@@ -40,6 +40,21 @@ interface Declared {
   readonly version: number | null
 }
 
+/** Returns the version that a program of version `own` gives to its command. Throws INVALID. */
+export function versionNeededBy(command: Uint8Array, program: Pick<StateMachine, 'commandVersion'>, own: number): number {
+  let needed: number
+  try {
+    needed = program.commandVersion?.(plainBytes(command)) ?? own
+  } catch (cause) {
+    throw new BalsaError('INVALID', `commandVersion has refused the command: ${messageOf(cause)}`, { cause })
+  }
+  if (Number.isInteger(needed) && needed >= 1 && needed <= own) return needed
+  throw new BalsaError(
+    'INVALID',
+    `commandVersion must return a whole number from 1 to machineVersion, which is ${own}, not ${String(needed)}`,
+  )
+}
+
 export class VersionGate {
   readonly #parts: Parts
   readonly #version: MachineVersion
@@ -75,17 +90,30 @@ export class VersionGate {
    * Refused: FEATURE_UNAVAILABLE, INVALID, and the refusals of `propose`.
    */
   admit(command: Uint8Array, options: CallOptions): Promise<void> | null {
+    return this.#admit(command, undefined, options)
+  }
+
+  /** Like `admit`, for a command of a program that may be newer than this member's, and has `stated` which version the command needs. */
+  admitFor(command: Uint8Array, stated: number | undefined, options: CallOptions): Promise<void> | null {
+    const { own } = this.#version
+    if (stated === undefined && own > 1) {
+      const hint =
+        'Pass machineVersion and commandVersion to host.client. Otherwise a member with an older program could accept a new command.'
+      return Promise.reject(new BalsaError('INVALID', `the group has machineVersion ${own}, but the client states none`, { hint }))
+    }
+    const { core } = this.#parts.driver
+    if (stated !== undefined && stated > own) return Promise.reject(this.#refusal(stated, [{ id: core.id, version: own }]))
+    return this.#admit(command, stated, options)
+  }
+
+  #admit(command: Uint8Array, stated: number | undefined, options: CallOptions): Promise<void> | null {
     const { program, driver } = this.#parts
     const { own, required } = this.#version
     let needed: number
     try {
-      needed = program.commandVersion?.(plainBytes(command)) ?? own
-    } catch (cause) {
-      return Promise.reject(new BalsaError('INVALID', `commandVersion has refused the command: ${messageOf(cause)}`, { cause }))
-    }
-    if (!Number.isInteger(needed) || needed < 1 || needed > own) {
-      const message = `commandVersion must return a whole number from 1 to machineVersion, which is ${own}, not ${String(needed)}`
-      return Promise.reject(new BalsaError('INVALID', message))
+      needed = stated !== undefined && !program.commandVersion ? stated : Math.max(stated ?? 1, versionNeededBy(command, program, own))
+    } catch (error) {
+      return Promise.reject(error as BalsaError)
     }
     // A witness applies no marks, and takes no commands.
     return needed <= required || driver.core.isWitness ? null : this.#untilRaised(needed, options)

@@ -1,0 +1,57 @@
+/** What the calls between hosts need from their host. */
+import type { BalsaError } from '@balsa/util/internal'
+import type { MemberId } from '../../base/types.js'
+import { DEFAULT_MAX_UNCOMMITTED_BYTES } from '../../core/options.js'
+import type { ReplicaSettings } from '../../member/options.js'
+import type { Clock, Random } from '../../ports/clock.js'
+import type { CallOptions } from '../../replica/calls/calls.js'
+import { DEFAULT_LIMITS } from '../../replica/options.js'
+import type { Replica } from '../../replica/replica.js'
+import type { ResultCodec } from '../../replica/sessions/session-table.js'
+import type { GroupList } from '../group-list.js'
+import type { HostLink } from '../group-transport.js'
+
+/** The options that a host's groups share, as far as they concern its calls. */
+export interface CallSettings {
+  /** Carries queries, their answers and what they throw. It throws INVALID for a value that it cannot carry. */
+  readonly values: ResultCodec<unknown>
+  /** Carries the results of commands. */
+  readonly results: ResultCodec<unknown>
+  readonly exactlyOnce: boolean
+  readonly maxCommandBytes: number
+  /** How many calls may be pending for one group. */
+  readonly maxPendingCalls: number
+  /** How many bytes of commands may wait for a group that no member serves. */
+  readonly maxWaitingBytes: number
+}
+
+/** A host's calls have the limits of its members. Results travel as they are stored for `exactlyOnce`, or else like any other value. */
+export function callSettingsOf<Result>(
+  { exactlyOnce = false, limits, core }: Pick<ReplicaSettings<Result, unknown, unknown>, 'exactlyOnce' | 'limits' | 'core'>,
+  values: ResultCodec<unknown>,
+): CallSettings {
+  const { maxCommandBytes, maxPendingProposals } = { ...DEFAULT_LIMITS, ...limits }
+  return {
+    values,
+    results: typeof exactlyOnce === 'object' ? exactlyOnce : values,
+    exactlyOnce: exactlyOnce !== false,
+    maxCommandBytes,
+    maxPendingCalls: maxPendingProposals,
+    maxWaitingBytes: core?.maxUncommittedBytes ?? DEFAULT_MAX_UNCOMMITTED_BYTES,
+  }
+}
+
+export interface CallPorts {
+  readonly clock: Clock
+  readonly random: Random
+  /** The name of this host. */
+  readonly name: string
+  readonly link: Pick<HostLink, 'hostNamed' | 'versionOf' | 'send' | 'flush'>
+  readonly list: Pick<GroupList, 'groups'>
+  readonly heartbeatIntervalMs: number
+  readonly calls: CallSettings
+  /** Resolves when the list has every change that was recorded before the call. */
+  catchUp(options: CallOptions): Promise<void>
+  /** Returns this host's member with that id, or why it does not run. */
+  memberWith(id: MemberId): Replica | BalsaError
+}

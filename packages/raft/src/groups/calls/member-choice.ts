@@ -1,0 +1,104 @@
+/**
+ * Chooses the member that gets a host's calls. It asks all members whether they can serve, and takes the first that says so, until a
+ * preferred one does. So the calls follow what the members report, and an outage costs one question to each, however many calls wait.
+ */
+import { BalsaError } from '@balsa/util/internal'
+import type { MemberId } from '../../base/types.js'
+import { hasRule } from '../../base/version-rules.js'
+import type { Timer } from '../../ports/clock.js'
+import type { HostedMember } from '../group-list.js'
+import type { Outcome, Request } from './call-messages.js'
+import type { CallPorts } from './call-ports.js'
+import type { Exchange, Target } from './exchange.js'
+
+export interface ChoiceRules {
+  /** The request that a member completes once it can serve. */
+  probe(): Request
+  /** How long a member may take for one request, before the others are asked. */
+  readonly patienceMs: number
+  isPreferred(target: Target, leads: boolean): boolean
+  members(): readonly HostedMember[]
+}
+
+const FIRST_PAUSE_MS = 10
+const MAX_PAUSE_MS = 250
+/** How often the members are asked while one serves that is not preferred. */
+const RECONSIDER_MS = 1000
+
+export class MemberChoice {
+  /** Why the last member that was tried did not serve. */
+  lastError: BalsaError | null = null
+  readonly #ports: CallPorts
+  readonly #exchange: Exchange
+  readonly #rules: ChoiceRules
+  readonly #caller: { isWaiting(): boolean; onChosen(): void }
+  /** The members that have not answered their probes. */
+  readonly #asked = new Set<MemberId>()
+  #chosen: Target | null = null
+  #askedMs = -Infinity
+  #timer: Timer | null = null
+
+  constructor(ports: CallPorts, exchange: Exchange, rules: ChoiceRules, caller: { isWaiting(): boolean; onChosen(): void }) {
+    this.#ports = ports
+    this.#exchange = exchange
+    this.#rules = rules
+    this.#caller = caller
+  }
+
+  /** The member that serves, or null. */
+  get chosen(): Target | null {
+    if (this.#chosen !== null && this.#ports.link.versionOf(this.#chosen.host) === null) this.#chosen = null
+    return this.#chosen
+  }
+
+  /** Asks the members again and again, until one serves or no call waits. */
+  search(pauseMs: number = FIRST_PAUSE_MS): void {
+    if (this.#timer !== null || this.chosen !== null || !this.#caller.isWaiting()) return
+    this.#ask()
+    this.#timer = this.#ports.clock.setTimer(pauseMs, () => {
+      this.#timer = null
+      this.search(Math.min(2 * pauseMs, MAX_PAUSE_MS))
+    })
+  }
+
+  onServed(target: Target, leads: boolean): void {
+    if (!this.#rules.isPreferred(target, leads) && this.#ports.clock.now() >= this.#askedMs + RECONSIDER_MS) this.#ask()
+  }
+
+  onFailed(target: Target, error: BalsaError): void {
+    this.lastError = error
+    if (this.#chosen === target) this.#chosen = null
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  #ask(): void {
+    const { link, clock } = this.#ports
+    this.#askedMs = clock.now()
+    for (const { id: member, host: hostName, incarnation } of this.#rules.members()) {
+      const host = link.hostNamed(hostName)
+      const version = host === undefined ? null : link.versionOf(host)
+      if (host === undefined || version === null || incarnation === 0 || this.#asked.has(member)) continue
+      if (hasRule(version, 'groupCalls')) this.#probe({ member, host, hostName })
+      else this.lastError ??= new BalsaError('FEATURE_UNAVAILABLE', `${hostName} is at cluster version ${version}, which has no such calls`)
+    }
+  }
+
+  #probe(target: Target): void {
+    const onOutcome = (outcome: Outcome, leads: boolean): void => {
+      this.#asked.delete(target.member)
+      if (outcome.type === 'failed') this.lastError = outcome.error
+      else if (this.chosen === null || this.#rules.isPreferred(target, leads)) this.#choose(target)
+    }
+    this.#asked.add(target.member)
+    this.#exchange.send(target, this.#rules.probe(), this.#rules.patienceMs, { onOutcome })
+  }
+
+  #choose(target: Target): void {
+    this.#chosen = target
+    this.lastError = null
+    this.#caller.onChosen()
+  }
+}
