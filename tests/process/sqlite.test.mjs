@@ -132,7 +132,7 @@ const STEPS = {
     await service.call('b', `add-host/d/${service.addresses.d}`)
     service.start('d')
     await service.call('c', `move/${LARGE}/a/d`)
-    assert.equal((await service.send('a', `read/${LARGE}`)).code, 'GROUP_ELSEWHERE')
+    assert.ok((await service.call('a', `read/${LARGE}`)).balances, 'a host without a member serves the tenant')
   },
   async 'a lost disk, and kill -9 when a snapshot has arrived'(service) {
     await service.stop('SIGKILL', 'b')

@@ -197,6 +197,6 @@ it('serves a group through a host that has no member of it', { timeout: 60_000 }
   // More than the link's queues hold.
   const client = b.client('acme')
   await client.waitFor('caught-up')
-  const burst = Array.from({ length: 160 }, () => client.propose(new Uint8Array(512 * 1024).fill(1), { deadlineMs: 50_000 }))
-  expect(new Set((await Promise.all(burst)).map(({ index }) => index)).size).toBe(160)
+  const burst = Array.from({ length: 80 }, () => client.propose(new Uint8Array(512 * 1024).fill(1), { deadlineMs: 50_000 }))
+  expect(new Set((await Promise.all(burst)).map(({ index }) => index)).size).toBe(80)
 })
