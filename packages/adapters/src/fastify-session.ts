@@ -51,7 +51,7 @@ export class FastifySessionStore {
       if (read === null || (hasOriginalMaxAge(read) && (expiryOf(read) ?? Infinity) <= Date.now())) return null
       if (callback === undefined) return read
       const link = Object.defineProperty({}, 'toJSON', { value: () => undefined })
-      this.#sessions.setOrigin(link, { ...this.#sessions.originOf(read), date: undefined })
+      this.#sessions.setOrigin(link, { ...this.#sessions.originOf(read), date: undefined, datedMs: Date.now() })
       return Object.assign(read, { __balsa: link })
     })
     return settle(reading, callback)

@@ -3,7 +3,7 @@ import cookie from '@fastify/cookie'
 import fastifySession, { type FastifySessionObject } from '@fastify/session'
 import type express from 'express'
 import fastify from 'fastify'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { openStore } from './adapters.test-support.js'
 import { ExpressSessionStore } from './express-session.js'
 import { FastifySessionStore } from './fastify-session.js'
@@ -421,6 +421,53 @@ it.each(['Express', 'Fastify'] as const)('%s ends a session whose cookie the app
   await site.logIn()
   await site.visit((session) => Object.assign(session.cookie, { expires: new Date(Date.now() - 1) }))
   expect(await site.visit()).toBe('nobody')
+})
+
+describe.each(['compareAndSet', 'set'])('a Fastify session object that outlasts its cookie, and is saved with %s', (method) => {
+  /** Keeps a request's session for 80 seconds, as a WebSocket's handler does. Another page renews the session halfway. */
+  async function kept(act: (session: TestSession) => unknown, atFirst: (session: TestSession) => unknown = () => null) {
+    const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS } })
+    // Before 11.2, the plugin calls only `set`.
+    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done: () => void) {
+      return this.set(id, session, done)
+    }
+    const spy = method === 'set' ? vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(asSet) : null
+    onTestFinished(() => spy?.mockRestore())
+    await site.logIn()
+    const session = await new Promise<TestSession>((resolve) => void site.visit(resolve))
+    await site.wait(5000)
+    await atFirst(session)
+    await site.wait(40_000)
+    await site.visit()
+    await site.wait(40_000)
+    await act(session)
+    return { outcome: await call(session, 'save'), leftMs: await site.leftMs(), next: await site.visit() }
+  }
+  const touch = (session: TestSession) => (session as unknown as { touch(): void }).touch()
+  const change = (session: TestSession) => Object.assign(session, { user: 'bob' })
+
+  it('leaves the session alone', async () => {
+    expect(await kept(() => null)).toEqual({ outcome: undefined, leftMs: 20_540, next: 'ann' })
+  })
+
+  it('leaves it alone if it had renewed the cookie', async () => {
+    const renew = (session: TestSession) => (touch(session), call(session, 'save'))
+    expect(await kept(() => null, renew)).toEqual({ outcome: undefined, leftMs: 20_540, next: 'ann' })
+  })
+
+  it('fails a change', async () => {
+    const code = method === 'set' ? 'KEY_NOT_FOUND' : 'ENOENT'
+    expect(await kept(change)).toMatchObject({ outcome: { code }, leftMs: 20_540, next: 'ann' })
+  })
+
+  it('stores a change after a touch', async () => {
+    expect(await kept((session) => touch(change(session)))).toEqual({ outcome: undefined, leftMs: 60_540, next: 'bob' })
+  })
+
+  it('ends the session if the application dates the cookie back', async () => {
+    const logOut = (session: TestSession) => Object.assign(session.cookie, { expires: new Date(Date.now() - 1) })
+    expect(await kept(logOut)).toEqual({ outcome: undefined, leftMs: 0, next: 'nobody' })
+  })
 })
 
 it.each(['Express', 'Express with resave'] as const)('%s keeps a session that a slow upload renews at its start', async (library) => {

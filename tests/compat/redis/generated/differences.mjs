@@ -8,6 +8,7 @@ export const DIFFERENCES = {
   saveAlone: ['adapters.md', "In Express, `save` alone does not change a session's expiry."],
   outlasted: ['adapters.md', 'A stream that is cut or outlasts `maxAge` neither renews nor ends it.'],
   slowRequest: ['adapters.md', 'Fastify keeps a session through a request that saves it'],
+  keptTooLong: ['adapters.md', 'A change to an older session object fails'],
   staysEnded: ['adapters.md', 'A session that has ended is never stored again'],
   failedSave: ['adapters.md', 'If a change cannot be stored, Express responds with 503'],
   belowZero: ['adapters.md', 'Giving a hit back never takes a count below zero.'],

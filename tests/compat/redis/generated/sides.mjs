@@ -15,7 +15,7 @@ const FASTIFY_GRACE_MS = 600_000
 const REAL_TIMERS = { setTimeout, clearTimeout }
 const PASS_TIME = `for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('PEXPIRE', key, redis.call('PTTL', key) - ARGV[1]) end`
 const SET_IF_GENERATION = `local stored = redis.call('GET', KEYS[1])
-if not stored or cjson.decode(stored).__fastifySessionMetadata.generation ~= ARGV[1] then return 0 end
+if tonumber(ARGV[3]) <= 0 or not stored or cjson.decode(stored).__fastifySessionMetadata.generation ~= ARGV[1] then return 0 end
 redis.call('SET', KEYS[1], ARGV[2])
 return redis.call('EXPIRE', KEYS[1], ARGV[3])`
 const SET_KEEPING_TTL = `if redis.call('SET', KEYS[1], ARGV[1], 'XX', 'KEEPTTL') then return 1 end
@@ -132,7 +132,7 @@ const dataOf = (session) => JSON.parse(JSON.stringify(session), (name, value) =>
 
 /**
  * Applies DIFFERENCES.staysEnded: a session that was read or stored before is stored only while its key exists. The save of a
- * change fails otherwise, unless the session was destroyed while it was stored.
+ * change fails otherwise, unless the session was destroyed while it was stored. Also applies DIFFERENCES.keptTooLong.
  */
 function stayingEnded(sessions, { destroyedIds, refusals }) {
   const destroy = sessions.destroy.bind(sessions)
@@ -150,23 +150,22 @@ function stayingEnded(sessions, { destroyedIds, refusals }) {
       const hasBeenStored = before?.id === id || (destroyedIds.has(id) && session.isPersisted?.() !== false)
       const isUnchanged = isDeepStrictEqual(before?.data, dataOf(session))
       storedAs.set(session, { id, data: dataOf(session) })
-      // In Fastify, the save of an expired cookie is a delete on both sides.
-      const isDelete = session.req === undefined && sessions.getTTL(session) <= 0
-      if (!hasBeenStored || isDelete || done === undefined) return set(id, session, done)
-      // Write at once, because the session may change later. Take the write back if the key was missing.
-      const checked = [sessions.client.exists(`sess:${id}`), new Promise((resolve) => set(id, session, resolve))]
+      if (!hasBeenStored || done === undefined) return set(id, session, done)
       const refuse = () => {
         if (destroyedIds.has(id) || isUnchanged) return done(null)
         storedAs.set(session, { id })
         refusals.push(id)
         return done(new Error('the session has ended'))
       }
+      if (session.req === undefined && sessions.getTTL(session) <= 0) return sessions.client.ping().then(refuse)
+      // Write at once, because the session may change later. Take the write back if the key was missing.
+      const checked = [sessions.client.exists(`sess:${id}`), new Promise((resolve) => set(id, session, resolve))]
       return Promise.all(checked).then(([count, error]) => (count === 1 ? done(error) : destroy(id, refuse)))
     },
   })
 }
 
-/** Adds the method that @fastify/session requires from 11.2. */
+/** Adds the method that @fastify/session requires from 11.2, with DIFFERENCES.keptTooLong. */
 function withCompareAndSet(sessions) {
   sessions.compareAndSet = async (id, generation, session, done) => {
     const values = [generation, JSON.stringify(session), String(sessions.getTTL(session))]
