@@ -17,7 +17,8 @@ export interface MetricDescription {
 }
 
 interface Metric extends MetricDescription {
-  render(lines: string[]): void
+  /** `labels` must already be formatted, without braces. */
+  render(lines: string[], name?: string, labels?: string, omitsZeros?: boolean): void
 }
 
 const METRIC_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/
@@ -54,13 +55,19 @@ export class Registry {
   }
 
   render(): string {
+    const page = new MetricsPage()
+    this.addTo(page)
+    return page.text()
+  }
+
+  /** Adds every series to a page, with the formatted `labels` before its own. The metrics in `sparse` leave out the series that are 0. */
+  addTo(page: MetricsPage, labels = '', sparse: readonly MetricDescription[] = []): void {
     for (const collector of this.#collectors) collector()
-    const lines: string[] = []
     for (const metric of this.#metrics.values()) {
-      lines.push(metricHeader(metric.name, metric.type, metric.help))
-      metric.render(lines)
+      const lines: string[] = []
+      metric.render(lines, metric.name, labels, sparse.includes(metric))
+      page.add(metricHeader(metric.name, metric.type, metric.help), lines)
     }
-    return `${lines.join('\n')}\n`
   }
 
   #add<M extends Metric>(metric: M): M {
@@ -74,6 +81,7 @@ export class Registry {
 }
 
 interface Cell {
+  /** The formatted labels, without braces. */
   readonly text: string
   value: number
 }
@@ -112,14 +120,18 @@ class Series<L extends LabelSets> implements Metric {
     return cell
   }
 
-  render(lines: string[]): void {
-    for (const { text, value } of this.#all) lines.push(`${this.name}${text} ${formatValue(value)}`)
+  render(lines: string[], name = this.name, labels = '', omitsZeros = false): void {
+    for (const { text, value } of this.#all) {
+      if (omitsZeros && value === 0) continue
+      const all = labels === '' || text === '' ? labels + text : `${labels},${text}`
+      lines.push(all === '' ? `${name} ${formatValue(value)}` : `${name}{${all}} ${formatValue(value)}`)
+    }
   }
 
   #cells(pairs: readonly (readonly [string, string])[]): Cells {
     const name = this.#names[pairs.length]
     if (name === undefined) {
-      const cell = { text: pairs.length === 0 ? '' : labelText(pairs), value: 0 }
+      const cell = { text: labelText(pairs), value: 0 }
       this.#all.push(cell)
       return cell
     }
@@ -207,24 +219,24 @@ export class Histogram implements Metric {
 export const metricHeader = (name: string, type: MetricType, help: string): string =>
   `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}`
 
-/** Joins the texts of several registries, and adds a label that tells their series apart. A null value adds none. */
-export function joinMetrics(label: string, texts: Iterable<readonly [string | null, string]>): string {
-  // All series of a metric must follow its one header.
-  const metrics = new Map<string, string[]>()
-  for (const [value, text] of texts) {
-    const pair = value === null ? null : `${label}="${escapeLabel(value)}"`
-    for (const metric of text.split(/^(?=# HELP )/m)) {
-      const [help = '', type = '', ...series] = metric.trimEnd().split('\n')
-      const lines = metrics.getOrInsertComputed(help, () => [help, type])
-      for (const line of series)
-        lines.push(pair === null ? line : line.replace(/[{ ]/, (next) => (next === '{' ? `{${pair},` : `{${pair}} `)))
-    }
+/** Joins the series of several registries. All series of a metric must follow its one header. */
+export class MetricsPage {
+  readonly #series = new Map<string, string[]>()
+
+  add(header: string, lines: readonly string[]): void {
+    const texts = this.#series.getOrInsertComputed(header, () => [header])
+    // Join the lines now, so that `text` has little left to do.
+    if (lines.length > 0) texts.push(lines.join('\n'))
   }
-  return `${[...metrics.values()].flat().join('\n')}\n`
+
+  text(): string {
+    return `${[...this.#series.values()].flat().join('\n')}\n`
+  }
 }
 
-const labelText = (pairs: readonly (readonly [string, string])[]): string =>
-  `{${pairs.map(([name, value]) => `${name}="${escapeLabel(value)}"`).join(',')}}`
+export const labelPair = (name: string, value: string): string => `${name}="${escapeLabel(value)}"`
+
+const labelText = (pairs: readonly (readonly [string, string])[]): string => pairs.map(([name, value]) => labelPair(name, value)).join(',')
 
 const escapeHelp = (text: string): string => text.replace(/\\/g, '\\\\').replace(/\n/g, '\\n')
 const escapeLabel = (text: string): string => escapeHelp(text).replace(/"/g, '\\"')

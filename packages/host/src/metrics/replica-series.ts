@@ -43,6 +43,9 @@ function consensusSeries(r: Registry) {
     automaticTransfers: r.counter('balsa_automatic_transfers_total', 'Leadership transfers that this member began of its own accord.', {
       outcome: ['done', 'failed'],
     }),
+    proposals: r.counter('balsa_proposals_total', 'Commands proposed through this member, by outcome. Each write of a batch counts.', {
+      outcome: ['ok', 'refused', 'unknown', 'fatal'],
+    }),
     truncations: r.counter('balsa_log_truncations_total', 'Truncations of uncommitted log entries.'),
     peersUp: r.gauge('balsa_peers_connected', 'Other members with a connection to this one.'),
     messagesSent: r.counter('balsa_peer_messages_sent_total', 'Messages sent to peers.', {

@@ -1,3 +1,4 @@
+import { BalsaError, type ErrorFamily } from '@balsa/util/internal'
 import type { Clock } from '../../ports/clock.js'
 import { copyOfCommand } from '../command-copies.js'
 import { type CallOptions, isBytes } from './calls.js'
@@ -7,6 +8,11 @@ import { hasTimedOut, HeldCall } from './pending-call.js'
 import { overloaded } from './proposals.js'
 import { type SentWrite, WriteWindow } from './write-window.js'
 
+/** How a command has ended. */
+export type Outcome = 'ok' | ErrorFamily
+
+export const outcomeOf = (error: unknown): Outcome => (error instanceof BalsaError ? error.family : 'unknown')
+
 /**
  * Holds back an application's commands while more are in flight than the cluster completes within their deadlines. Commands begin in
  * call order. Until a command with a deadline has been slow, each begins at once, up to `maxInFlight`.
@@ -14,6 +20,8 @@ import { type SentWrite, WriteWindow } from './write-window.js'
 export class ProposalLine {
   /** Called for each command that succeeds, with the time since its call. */
   onResult: ((durationMs: number) => void) | null = null
+  /** Called for each command that ends. */
+  onOutcome: ((outcome: Outcome) => void) | null = null
   readonly #clock: Clock
   readonly #maxPending: number
   readonly #window: WriteWindow
@@ -33,13 +41,14 @@ export class ProposalLine {
     const deadlineMs = Math.min(options?.timeoutMs ?? Infinity, (options?.untilMs ?? Infinity) - madeMs)
     if (this.#inFlight + this.#held.size === 0) this.#window.reset()
     // `propose` refuses a call that has already ended, or whose deadline is not a number.
-    if (!(deadlineMs > 0) || options?.signal?.aborted === true) return propose(options)
+    if (!(deadlineMs > 0) || options?.signal?.aborted === true) return propose(options).catch(this.#failed)
     if (this.#hasTurn) return this.#begin({ madeMs, deadlineMs }, propose(options))
-    if (this.#inFlight + this.#held.size >= this.#maxPending) return Promise.reject(overloaded(`${this.#maxPending} commands are pending`))
+    if (this.#inFlight + this.#held.size >= this.#maxPending) return this.#refuse(overloaded(`${this.#maxPending} commands are pending`))
     return new Promise((resolve, reject) => {
       const begin = (): void => resolve(this.#begin(call, propose({ ...options, untilMs: madeMs + deadlineMs })))
       const call: HeldCall = new HeldCall(this.#clock, { deadlineMs, signal: options?.signal }, begin, (error) => {
         this.#held.remove(call)
+        this.onOutcome?.('refused')
         reject(error)
       })
       this.#held.add(call, null)
@@ -55,7 +64,7 @@ export class ProposalLine {
   ): Promise<Result> {
     if (this.#hasTurn || !isBytes(command)) return this.run(options, (limited) => propose(command, limited))
     const refusal = pendingBytes.refusal(command.length)
-    return refusal === null ? this.#runCopy(copyOfCommand(command), options, pendingBytes, propose) : Promise.reject(refusal)
+    return refusal === null ? this.#runCopy(copyOfCommand(command), options, pendingBytes, propose) : this.#refuse(refusal)
   }
 
   #runCopy<Result, Options extends CallOptions>(
@@ -88,6 +97,7 @@ export class ProposalLine {
     return proposed.then(
       (result) => {
         this.onResult?.(this.#clock.now() - call.madeMs)
+        this.onOutcome?.('ok')
         this.#measure(turn, true)
         this.#next()
         return result
@@ -96,9 +106,19 @@ export class ProposalLine {
         // A refusal or an abort says nothing about the load.
         if (hasTimedOut(call, this.#clock.now())) this.#measure(turn, false)
         this.#next()
-        throw error
+        return this.#failed(error)
       },
     )
+  }
+
+  #refuse(error: BalsaError): Promise<never> {
+    this.onOutcome?.('refused')
+    return Promise.reject(error)
+  }
+
+  readonly #failed = (error: unknown): never => {
+    this.onOutcome?.(outcomeOf(error))
+    throw error
   }
 
   #measure(turn: SentWrite, isServed: boolean): void {
