@@ -74,7 +74,7 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   /** Removes a host, which then stops with REMOVED. Throws INVALID while a group has a member there. */
   removeHost(name: string, options?: HostCallOptions): Promise<void>
   /** The metrics of all groups in the Prometheus text format, with the label `group`. The series of the list of groups have no label. */
-  metrics(): string
+  metrics(): Promise<string>
   /** Hands over the leadership of each group, and closes everything. */
   close(): Promise<void>
 }

@@ -81,8 +81,8 @@ it('creates, moves, restores and deletes groups, and survives a restart and a lo
   await Promise.all([a.create('one'), b.create(odd)])
   expect([await add(c, 'one', 2), await add(a, odd, 5), await read(b, 'one')]).toEqual([2, 5, 2])
   await expect((await a.group('one')).removeMember('b')).rejects.toMatchObject({ code: 'INVALID' })
-  expect(a.metrics()).toMatch(/^balsa_term\{group="\.\.\/\\"x\\"\\n"\} \d+$/m)
-  expect(a.metrics().match(/^# TYPE balsa_term /gm)).toHaveLength(1)
+  expect(await a.metrics()).toMatch(/^balsa_term\{group="\.\.\/\\"x\\"\\n"\} \d+$/m)
+  expect((await a.metrics()).match(/^# TYPE balsa_term /gm)).toHaveLength(1)
   await (await a.group('one')).backup(join(root, 'backup'))
 
   await a.close()

@@ -1,6 +1,6 @@
 /** Gives the application one stable `Replica`, which delegates to the current replica as the lifecycle reopens it. */
 import { type DataDirectory, NodeClock } from '@balsa/host'
-import type { ReplicaMetrics } from '@balsa/host/internal'
+import { ADD_METRICS, type MetricsPage, type ReplicaMetrics } from '@balsa/host/internal'
 import {
   BalsaError,
   type CallOptions,
@@ -12,7 +12,7 @@ import {
   type ReplicaEvent,
   type WaitCondition,
 } from '@balsa/raft'
-import { CONNECTED, FAIL, type Lifecycle, PENDING_BYTES, ProposalLine, RECOVERY } from '@balsa/raft/internal'
+import { CONNECTED, FAIL, type Lifecycle, type Outcome, PENDING_BYTES, ProposalLine, RECOVERY } from '@balsa/raft/internal'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
@@ -54,6 +54,7 @@ export class SupervisedReplica {
     this.#parts = parts
     this.#line = new ProposalLine(new NodeClock(), parts.maxPendingProposals)
     this.#line.onResult = parts.metrics.committed
+    this.#line.onOutcome = parts.metrics.proposed
     this.#current = lifecycle.front.replica
     this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
     const closed = lifecycle.stopped.then(async (error) => {
@@ -70,7 +71,14 @@ export class SupervisedReplica {
       ...this.#overrides(),
       closed,
       metrics: () => parts.metrics.render(),
+      [ADD_METRICS]: (page: MetricsPage, group: string | null) => parts.metrics.addTo(page, group),
     })
+  }
+
+  /** Stops counting the outcomes of `propose`, and returns the counter. For a caller whose commands are not its log entries. */
+  takeOutcomeCounter(): (outcome: Outcome) => void {
+    this.#line.onOutcome = null
+    return this.#parts.metrics.proposed
   }
 
   adopt(replica: Replica): void {
