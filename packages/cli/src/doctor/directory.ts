@@ -1,10 +1,20 @@
 import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { dropDamagedHistory, freeDiskBytes, rewindTables } from '@balsa/host/internal'
 import { BalsaError, type FileSystem } from '@balsa/raft'
-import { type Diagnosis, diagnoseStore, IDENTITY_NAME, IncarnationTable, refuseLostWritesIn } from '@balsa/raft/internal'
+import {
+  type Diagnosis,
+  diagnoseStore,
+  IDENTITY_NAME,
+  IncarnationTable,
+  isHostDirectory,
+  readStoppedHost,
+  refuseLostWritesIn,
+  type StoreOptions,
+} from '@balsa/raft/internal'
 import { LOW_DISK_BYTES } from '../member-report.js'
 import { requireMember, verifyState } from '../stopped-member.js'
 import { type Finding, percent, type Report } from './finding.js'
+import { checkGroups } from './groups.js'
 
 const LOCAL_REPAIR = 'Start the member: it repairs this from its own files.'
 const PEER_REPAIR =
@@ -27,15 +37,28 @@ export async function checkDirectory(subject: string, report: Report): Promise<F
   try {
     const lock = await openDataDirectory(subject, { inspectOnly: true })
     try {
-      return [await checkFiles(subject, { fileSystem: new NodeFileSystem(), directory: lock.path }, report), ...checkSpace(subject)]
+      const store = { fileSystem: new NodeFileSystem(), directory: lock.path, crc32 }
+      const found = (await isHostDirectory(store)) ? await checkHost(subject, store, report) : [await checkFiles(subject, store, report)]
+      return [...found, ...checkSpace(subject)]
     } finally {
       await lock.close()
     }
   } catch (error) {
-    if (!(error instanceof BalsaError)) throw error
-    const next = NEXT[error.code] ?? error.hint
-    return [{ level: 'problem', subject, text: `${error.code}: ${error.message}`, ...(next ? { next } : {}) }]
+    return [problemOf(subject, error)]
   }
+}
+
+function problemOf(subject: string, error: unknown): Finding {
+  if (!(error instanceof BalsaError)) throw error
+  const next = NEXT[error.code] ?? error.hint
+  return { level: 'problem', subject, text: `${error.code}: ${error.message}`, ...(next ? { next } : {}) }
+}
+
+/** A host's own files hold only the list of groups. Each group has a directory below them. */
+async function checkHost(subject: string, store: StoreOptions, report: Report): Promise<Finding[]> {
+  const listSubject = `${subject}: list of groups`
+  const ofList = await checkFiles(listSubject, store, report).catch((error: unknown) => problemOf(listSubject, error))
+  return [ofList, ...(await checkGroups(subject, store, ofList.level === 'ok' ? await readStoppedHost(store) : null, report))]
 }
 
 interface CheckedDirectory {
