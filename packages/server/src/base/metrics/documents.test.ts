@@ -2,14 +2,16 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { createMemberMetrics } from './member-metrics.js'
 
-const text = readFileSync(new URL('../../../../../docs/metrics.md', import.meta.url), 'utf8')
+const read = (path: string): string => readFileSync(new URL(`../../../../../${path}`, import.meta.url), 'utf8')
+const text = read('docs/metrics.md') + read('deploy/alerts.yaml')
 
 describe('docs/metrics.md', () => {
   const { registry } = createMemberMetrics()
 
   it('names only declared metrics', () => {
-    const named = text.match(/\bbalsa_\w+/g) ?? []
-    expect(named).toContain('balsa_role')
+    // A host writes the series of its groups' states itself. node/host has their tests.
+    const named = text.match(/\bbalsa_(?!group)\w+/g) ?? []
+    expect(named).toContain('balsa_has_leader')
     expect(registry.describe().map(({ name }) => name)).toEqual(expect.arrayContaining(named))
   })
 
