@@ -221,16 +221,25 @@ export const metricHeader = (name: string, type: MetricType, help: string): stri
 
 /** Joins the series of several registries. All series of a metric must follow its one header. */
 export class MetricsPage {
-  readonly #series = new Map<string, string[]>()
+  /** By header: the text that `compact` has joined, and the lines that were added since. */
+  readonly #metrics = new Map<string, { readonly parts: string[]; lines: string[] }>()
 
   add(header: string, lines: readonly string[]): void {
-    const texts = this.#series.getOrInsertComputed(header, () => [header])
-    // Join the lines now, so that `text` has little left to do.
-    if (lines.length > 0) texts.push(lines.join('\n'))
+    const metric = this.#metrics.getOrInsertComputed(header, () => ({ parts: [], lines: [header] }))
+    for (const line of lines) metric.lines.push(line)
+  }
+
+  /** Joins the lines so far. A caller that builds a large page in steps calls it after each, so that `text` has little left to do. */
+  compact(): void {
+    for (const metric of this.#metrics.values()) {
+      if (metric.lines.length > 0) metric.parts.push([...metric.lines, ''].join('\n'))
+      metric.lines = []
+    }
   }
 
   text(): string {
-    return `${[...this.#series.values()].flat().join('\n')}\n`
+    this.compact()
+    return [...this.#metrics.values()].flatMap(({ parts }) => parts).join('')
   }
 }
 

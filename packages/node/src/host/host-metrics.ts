@@ -14,14 +14,18 @@ type Groups<Result, Query, Answer> = Pick<GroupHost<NodeReplica<Result, Query, A
 
 export async function hostMetrics<Result, Query, Answer>(groups: Groups<Result, Query, Answer>, list: object): Promise<string> {
   const clock = new NodeClock()
+  const nextIteration = (): Promise<void> => new Promise((resolve) => clock.afterIteration(resolve))
   const page = new MetricsPage()
   const add = (replica: object, group: string | null): void => (replica as Metered)[ADD_METRICS](page, group)
   add(list, null)
   addStates(page, await groups.list({ stale: true, untilMs: Infinity }).catch(noneIfStopped))
-  for (const [at, [name, replica]] of [...groups.opened()].entries()) {
-    if (at % GROUPS_PER_ITERATION === 0) await new Promise<void>((resolve) => clock.afterIteration(resolve))
-    add(replica, name)
+  const opened = [...groups.opened()]
+  for (let at = 0; at < opened.length; at += GROUPS_PER_ITERATION) {
+    await nextIteration()
+    for (const [name, replica] of opened.slice(at, at + GROUPS_PER_ITERATION)) add(replica, name)
+    page.compact()
   }
+  await nextIteration()
   return page.text()
 }
 
