@@ -54,6 +54,31 @@ describe('calls that wait for a leader', () => {
     expect((await states())[0]?.list).toEqual(numbers)
   })
 
+  it('are not all sent at once when the leader is back', async () => {
+    const { cluster, alone } = await withoutQuorum()
+    const calls = Array.from({ length: 5000 }, (_, at) => codeOf(alone.call('push', [at], {})))
+    await cluster.advance(100)
+    cluster.heal()
+    await cluster.until(() => alone.dispatcher.pending > 0)
+    expect(alone.dispatcher.pending).toBeLessThanOrEqual(2048)
+    expect(new Set(await settled(cluster, calls))).toEqual(new Set(['ok']))
+  })
+
+  it('share log entries if they are repeated although they have run', async () => {
+    const { cluster, instance, follower, switched, states } = await simulate<State>(program)
+    await switched()
+    const [member, leader] = [await follower(), await cluster.leader()]
+    cluster.cut(leader, member)
+    const numbers = Array.from({ length: 200 }, (_, at) => at)
+    const calls = numbers.map((at) => codeOf(instance(member).call('push', [at], {})))
+    await cluster.until(() => cluster.status(member).leaderId === null)
+    const { lastIndex } = cluster.status(leader)
+    cluster.heal()
+    expect(new Set(await settled(cluster, calls))).toEqual(new Set(['ok']))
+    expect((await states())[0]?.list).toEqual(numbers)
+    expect(cluster.status(leader).lastIndex - lastIndex).toBeLessThan(20)
+  })
+
   it('end on their signal, also behind an earlier command', async () => {
     const { cluster, alone, states } = await withoutQuorum()
     const controller = new AbortController()
