@@ -18,6 +18,7 @@ export default {
     '@typescript/native',
   ],
   ignoreBinaries: [
+    'promtool',
     'mkfifo',
     'flock',
     'unshare',

@@ -40,7 +40,10 @@ export async function temporaryDirectory(): Promise<string> {
 export const scrape = async ({ clientAddress }: Member): Promise<string> => (await fetch(`http://${clientAddress}/metrics`)).text()
 
 export const put = (member: Member, value: string, timeoutMs: number) =>
-  member.store.execute({ type: 'put', stamp: null, key: Buffer.from('key'), value: Buffer.from(value) }, { timeoutMs })
+  member.store.execute(
+    { type: 'put', stamp: null, key: Buffer.from('key'), value: Buffer.from(value) },
+    { untilMs: performance.now() + timeoutMs },
+  )
 
 interface Options {
   readonly id: string
@@ -50,6 +53,10 @@ interface Options {
   readonly logger: typeof SILENT_LOGGER
 }
 
+async function closeAll(all: readonly Pick<Node, 'close'>[]): Promise<void> {
+  await Promise.all(all.map((each) => each.close()))
+}
+
 async function pair(open: (options: Options) => Promise<Omit<Node, 'name'>>): Promise<Node[]> {
   const root = await temporaryDirectory()
   const [portA, portB] = await freePorts(2)
@@ -57,11 +64,11 @@ async function pair(open: (options: Options) => Promise<Omit<Node, 'name'>>): Pr
   const nodes = await Promise.all(
     ['a', 'b'].map(async (id) => ({ name: id, ...(await open({ ...common, id, dataDir: join(root, id), logger: SILENT_LOGGER })) })),
   )
-  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))))
+  onTestFinished(() => closeAll(nodes))
   return nodes
 }
 
-const callsOf = (replica: Replica<null, null, null>) => ({
+const callsOf = (replica: Awaited<ReturnType<Host<null, null, null>['group']>>) => ({
   write: (timeoutMs: number) => replica.propose(Uint8Array.of(1), { timeoutMs }),
   isLeader: () => replica.role === 'leader',
   handOver: (to: string) => replica.transferLeadership(to),
@@ -121,7 +128,7 @@ export const ENTRY_POINTS = {
       const group = await host.group(GROUP)
       return { ...callsOf(group), metrics: () => host.metrics(), close: () => group.close() }
     })
-    onTestFinished(async () => void (await Promise.all(hosts.map((host) => host.close()))))
+    onTestFinished(() => closeAll(hosts))
     return nodes
   },
 }

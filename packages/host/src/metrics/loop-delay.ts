@@ -15,8 +15,8 @@ export const loopDelayGauge = (registry: Registry): DelayGauge =>
 
 export interface LoopDelayMonitor {
   /** Sets the gauge to the worse delay of the current and previous window, so that a scraper with a 30 s interval sees every stall. */
-  collect(): void
-  stop(): void
+  readonly collect: () => void
+  readonly stop: () => void
 }
 
 export function monitorLoopDelay(gauge: DelayGauge, clock: Pick<Clock, 'setTimer' | 'defer'>): LoopDelayMonitor {
