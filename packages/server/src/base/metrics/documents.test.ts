@@ -10,7 +10,7 @@ describe('docs/metrics.md', () => {
 
   it('names only declared metrics', () => {
     // A host writes the series of its groups' states itself. node/host has their tests.
-    const named = text.match(/\bbalsa_(?!group)\w+/g) ?? []
+    const named = (text.match(/\bbalsa_(?!group)\w+/g) ?? []).map((name) => name.replace(/_bucket$/, ''))
     expect(named).toContain('balsa_has_leader')
     expect(registry.describe().map(({ name }) => name)).toEqual(expect.arrayContaining(named))
   })
