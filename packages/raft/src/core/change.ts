@@ -45,7 +45,9 @@ function checkAvailability(state: CoreState, leadership: Leadership, next: NextC
   if ('refused' in next || !isJoint(next.configuration)) return next
   const { voters } = next.configuration
   for (const id of voters.filter((one) => !isVoter(state.configuration, one))) {
-    if (keepsUp(state, leadership, id)) continue
+    if (mayVote(state, leadership, id)) continue
+    if (keepsUp(state, leadership, id))
+      return { refused: 'UNAVAILABLE', reason: `member ${formatId(id)} has the log, but its state machine has not caught up` }
     const lag = state.log.lastIndex - (leadership.progress.get(id)?.matchIndex ?? 0)
     return { refused: 'UNAVAILABLE', reason: `member ${formatId(id)} does not keep up with the log: it lacks ${lag} entries` }
   }
@@ -77,6 +79,10 @@ function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolea
   return progress.keepsUp(state.log.lastIndex, state.nowMs, allowanceMs(state, progress))
 }
 
+/** Whether a learner has caught up with both its log and its state machine. */
+const mayVote = (state: CoreState, leadership: Leadership, id: MemberId): boolean =>
+  keepsUp(state, leadership, id) && leadership.progress.get(id)?.isStateBehind !== true
+
 /** Whether the follower responds, and its current round may still end in time. One slow round is usual after a start or a pause. */
 function mayCatchUp(state: CoreState, leadership: Leadership, id: MemberId): boolean {
   const progress = leadership.progress.get(id)
@@ -91,7 +97,7 @@ function mayCatchUp(state: CoreState, leadership: Leadership, id: MemberId): boo
 export function promoteJoining(state: CoreState, leadership: Leadership): void {
   const { joining } = state.configuration
   if (joining.length === 0 || busyRefusal(state, leadership) !== null) return
-  const ready = joining.filter(({ id }) => keepsUp(state, leadership, id))
+  const ready = joining.filter(({ id }) => mayVote(state, leadership, id))
   // Try to promote all ready learners together, then each learner alone.
   for (const group of [ready, ...ready.map((one) => [one])]) {
     const changes = group.map(({ id }) => ({ type: 'promote' as const, id }))

@@ -124,6 +124,8 @@ export class Progress {
   lastContactMs: number
   /** The follower's latest report on itself. */
   health: Health = 'unknown'
+  /** Whether a learner has yet to report that its state machine has caught up: see learner-state.ts. */
+  isStateBehind = false
 
   readonly pacing: Pacing
   readonly retry: RetryState = { atMs: Infinity, count: 0 }

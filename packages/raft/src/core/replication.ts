@@ -6,6 +6,7 @@ import { considerHandover } from './handover.js'
 import { startRoundIfDue } from './lease.js'
 import { delayIfSpare, mustWait } from './pacing.js'
 import { isReachable, type Progress } from './progress.js'
+import { isVoter } from './quorum.js'
 import { confirmRound } from './read-index.js'
 import { advanceCommit, lacksCommit, notifyCommit } from './leader.js'
 import { recordResponse, startRetryTimer } from './retry.js'
@@ -94,7 +95,9 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
     entries,
   })
   // An append replaces the next heartbeat only if no earlier append is in flight. On a slow link it might wait behind earlier ones.
-  if (progress.inflight.count === 0) progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
+  // Only the response to a heartbeat reports on a learner's state machine.
+  if (progress.inflight.count === 0 && !progress.isStateBehind)
+    progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
   progress.pacing.lastAppendMs = state.nowMs
   const last = lastIndexFor(state, progress)
   progress.pacing.isBehind = lastSent < last
@@ -182,6 +185,7 @@ export function startReplicating(state: CoreState, progress: Progress): void {
     const tookMs = state.nowMs - sending.beganMs
     progress.catchUp.keepLogUntilMs = state.nowMs + Math.max(CATCHING_UP_PER_TRANSFER * tookMs, 10 * state.options.electionTimeoutMs)
     progress.catchUp.installedMs = state.nowMs
+    progress.isStateBehind = !isVoter(state.configuration, progress.id)
   }
   endSnapshot(state, progress, null)
   progress.becomeReplicate()
@@ -212,6 +216,7 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
   confirmRound(state, leadership, progress, message)
   progress.roundTrip.responded(message.round, state.nowMs, leadership.timeout.maxMs)
   progress.health = message.health
+  progress.isStateBehind = message.isStateBehind === true
   considerHandover(state, leadership, progress.id)
   if (progress.snapshot !== null) {
     continueSnapshot(state, progress, progress.snapshot)
