@@ -116,6 +116,8 @@ export class ApplyLoop<Result> {
   #restore: PendingRestore | null = null
   #phase: Phase = 'ready'
   #stopped = false
+  /** Ends the newest wait that `close` waits for. Null if there is none. */
+  #endWait: (() => void) | null = null
   /** Whether this member has skipped commands while it was a witness. */
   #skipped = false
   #idleCallbacks: ((point: SnapshotPoint) => void)[] = []
@@ -204,6 +206,13 @@ export class ApplyLoop<Result> {
   stop(): void {
     this.#stopped = true
     this.#idleCallbacks = []
+  }
+
+  /** After `stop`, ends the wait for a running `apply` or `restore`, so that the replica can close. Returns whether one was running. */
+  abandon(): boolean {
+    if (!this.#stopped || this.isIdle || this.#endWait === null) return false
+    this.#endWait()
+    return true
   }
 
   /** Committed entries that are not applied yet. */
@@ -440,7 +449,14 @@ export class ApplyLoop<Result> {
 
   /** Like `#continueWith`, but `close` waits for the work. */
   #await<T>(work: Promise<T>, next: (value: T) => void): void {
-    this.#hooks.track(this.#continueWith(work, next))
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const end = (): void => {
+      if (this.#endWait === end) this.#endWait = null
+      resolve()
+    }
+    this.#endWait = end
+    this.#hooks.track(promise)
+    this.#continueWith(work, next).then(end, end)
   }
 
   /** Calls `next` with the result, unless the replica has stopped meanwhile. */

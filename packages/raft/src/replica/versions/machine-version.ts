@@ -12,6 +12,8 @@ import { type Entry, EntryType } from '../../base/types.js'
 import { EXACTLY_ONCE_TAG, hasTag } from '../sessions/session-format.js'
 
 const TAG = Uint8Array.from([...EXACTLY_ONCE_TAG, ...new Uint8Array(12).fill(0xff)])
+/** A replica option: returns the `machineVersion` that is recorded for a member elsewhere, which counts while that member is silent. */
+export const DECLARED_VERSION: unique symbol = Symbol('declared version')
 export const MAX_MACHINE_VERSION = 0xffff_ffff
 
 export const isVersionMark = ({ type, payload }: Entry): boolean => type === EntryType.command && hasTag(payload, TAG)

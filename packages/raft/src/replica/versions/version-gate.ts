@@ -147,9 +147,17 @@ export class VersionGate {
     const ask = (id: MemberId): Promise<Declared> =>
       calls.call(id, VERSION, new Uint8Array(), { timeoutMs: this.#patienceMs }).then(
         (response) => ({ id, version: Number(new TextDecoder().decode(response)) }),
-        () => ({ id, version: null }),
+        () => ({ id, version: this.#recordedVersion(id) }),
       )
     return Promise.all(possibleMembers(core).map(ask))
+  }
+
+  #recordedVersion(id: MemberId): number | null {
+    const { driver, options } = this.#parts
+    const member = driver.core.configuration.members.find((each) => each.id === id)
+    const version = member && options.declaredVersionOf?.(member)
+    // A lower version may be outdated, so the member is still awaited.
+    return version !== undefined && version >= this.#version.own ? version : null
   }
 
   #refusal(needed: number, lacking: readonly Declared[]): BalsaError {
