@@ -15,14 +15,14 @@ export type OpenSnapshots = Set<AsyncGenerator<Uint8Array, void>>
 export async function backUpReplica(
   replica: Replica,
   machine: Pick<StateMachine, 'snapshot'>,
-  request: BackupRequest,
+  request: BackupRequest & { readonly group: string | undefined },
   open: OpenSnapshots,
 ): Promise<BackupInfo> {
-  const { path, stale, timeoutMs } = request
+  const { path, stale, timeoutMs, group } = request
   if (replica.status().configuration.witnesses.includes(replica.id))
     throw new BalsaError('UNAVAILABLE', 'backup: this member is a witness: it holds no data', { hint: 'Ask another member.' })
   await (stale ? replica[RECOVERY].wait({ timeoutMs }) : replica.waitFor('caught-up', { timeoutMs }))
-  return saveBackup(path, () => capture(replica, machine, open))
+  return saveBackup(path, () => capture(replica, machine, open, group))
 }
 
 /** Saves a state that no cluster has held yet. It counts as the first entry of the log. */
@@ -48,12 +48,18 @@ interface Capture {
 
 const stopped = (): BalsaError => new BalsaError('STOPPED', 'backup: this replica has stopped', { hint: 'Ask another member.' })
 
-async function* capture(replica: Replica, machine: Pick<StateMachine, 'snapshot'>, open: OpenSnapshots): AsyncGenerator<Uint8Array> {
+async function* capture(
+  replica: Replica,
+  machine: Pick<StateMachine, 'snapshot'>,
+  open: OpenSnapshots,
+  group: string | undefined,
+): AsyncGenerator<Uint8Array> {
   if (replica.status().state !== 'running') throw stopped()
   const { chunks, first } = await new Promise<Capture>((resolve, reject) => {
     void replica.closed.then(() => reject(stopped()))
     replica[APPLY_LOOP].whenIdle((point) => {
-      const begun = withHeader(Buffer.concat([machineBackupHeader(point), ...replica[APPLY_LOOP].version.header]), () => machine.snapshot())
+      const header = Buffer.concat([machineBackupHeader({ ...point, group }), ...replica[APPLY_LOOP].version.header])
+      const begun = withHeader(header, () => machine.snapshot())
       open.add(begun)
       resolve({ chunks: begun, first: begun.next() })
     })

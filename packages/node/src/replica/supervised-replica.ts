@@ -40,6 +40,8 @@ export class SupervisedReplica {
   /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
   readonly replica: Replica & OperatingCalls
   readonly membership: MembershipCalls
+  /** Returns the name of the host's group that a backup is to record, if any. */
+  groupOfBackups = (): string | undefined => undefined
   readonly #parts: Parts
   /** Registrations and settings to apply again to each reopened replica. */
   readonly #setups = new Map<unknown, (replica: Replica) => void>()
@@ -94,7 +96,7 @@ export class SupervisedReplica {
     const request = backupRequest(path, options, this.#parts.deadlineMs)
     const { backUpReplica } = await lateCode('backup', import('./replica-backup.js'))
     const { replica, machine } = this.#parts.lifecycle.front
-    return this.#guard(backUpReplica(replica, machine, request, this.#openSnapshots))
+    return this.#guard(backUpReplica(replica, machine, { ...request, group: this.groupOfBackups() }, this.#openSnapshots))
   }
 
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {

@@ -36,6 +36,8 @@ export interface SavedSnapshot {
   readonly isReplicatedValue?: boolean
   /** True for a backup of `Replica.open` or of a group. */
   readonly isMachineState?: boolean
+  /** The name of the group that the backup is of, if it says. */
+  readonly group?: string | undefined
   /** Streams the state in the form that a state machine restores. Converting an etcd snapshot uses the temporary directory `scratch`. */
   chunks(scratch: string): AsyncIterable<Uint8Array>
 }
@@ -76,6 +78,7 @@ export async function readSaved(path: string, skipHashCheck = false): Promise<Sa
           : { appliedIndex: header.index, revision: header.index, timeMs: header.timeMs, keys: 0, dataBytes: stateBytes },
       isReplicatedValue: header !== null,
       isMachineState: header !== null && isMachineBackup(first),
+      group: header?.group,
       derivesSecret: false,
       fileBytes: size,
       sha256: sha256.toString('hex'),
