@@ -25,7 +25,9 @@ function progressOf(status: ReplicaStatus, id: MemberId, nowMs: number, election
   const peer = status.peers.find((candidate) => candidate.id === id)
   if (peer === undefined) return { lag: 0, rounds: 0, healthy: false, heardMsAgo: 0, sending: 'probe' }
   const heardMsAgo = Math.max(0, Math.round(nowMs - peer.lastContactMs))
-  const healthy = heardMsAgo < SILENT_AFTER_TIMEOUTS * electionTimeoutMs
+  // The silence of a member that was just added counts from then, although it may never have run.
+  const hasNotJoined = peer.rounds === 0 && peer.state === 'probe' && peer.matchIndex === 0
+  const healthy = !hasNotJoined && heardMsAgo < SILENT_AFTER_TIMEOUTS * electionTimeoutMs
   return { lag: peer.lag, rounds: peer.rounds ?? 0, healthy, heardMsAgo, sending: peer.state, ...(peer.stalled && STALLED) }
 }
 
