@@ -24,7 +24,7 @@ export const groups = [
   {
     key: 'MG4',
     title: 'every group prefers the first host that its creator has named',
-    patches: [['raft/groups/group-list', 'counts.indexOf(Math.min(...counts))', '0']],
+    patches: [['raft/groups/leader-order', 'counts.indexOf(Math.min(...counts))', '0']],
     swarm: ['groups'],
   },
   {

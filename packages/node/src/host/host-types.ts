@@ -20,6 +20,11 @@ export interface HostOptions<Result = unknown, Query = unknown, Answer = unknown
   extends Omit<OpenReplicaOptions<Result, Query, Answer>, 'stateMachine' | 'members'> {
   /** The initial hosts, as a map from name to `host:port`. It must be the same on every host, even after `addHost` and `removeHost`. */
   readonly hosts: Readonly<Record<string, string>>
+  /**
+   * The most groups that may be placed on this host. Default 2,000, or fewer if the process lacks four file descriptors and 1 MiB of heap
+   * for each. Groups that it has already still open.
+   */
+  readonly maxGroups?: number
   /** Creates the state machine of one group, and may be async. If it throws, only that group fails. */
   readonly stateMachine: (group: GroupContext) => ReturnType<MachineFactory<Result, Query, Answer>>
 }
@@ -38,13 +43,14 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   /** Resolves when the host has released everything: with null after `close`, or with the error that stopped it. */
   readonly closed: Promise<BalsaError | null>
   /**
-   * Creates a group with a member on each of `hosts`, by default on every host. If this host is one, it resolves when the group serves.
-   * @throws GROUP_EXISTS, MEMBER_UNKNOWN, INVALID, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   * Creates a group with a member on each of `hosts`, by default on every host that has joined. If this host is one, it resolves when
+   * the group serves.
+   * @throws GROUP_EXISTS, MEMBER_UNKNOWN, NO_SPACE (a host has `maxGroups`), INVALID, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
    */
   create(name: string, options?: HostCallOptions & { readonly hosts?: readonly string[] }): Promise<void>
   /**
    * Returns this host's member of a group. Call it for each request, because a move or a restore closes the earlier member.
-   * Unlike those of a lone replica, its linearizable reads wait for a leader.
+   * It waits while a new member copies the group. Unlike those of a lone replica, its linearizable reads wait for a leader.
    * @throws GROUP_UNKNOWN, GROUP_ELSEWHERE, DEADLINE, or STOPPED with the error that stopped the member as its `cause`.
    */
   group(name: string, options?: HostCallOptions): Promise<NodeReplica<Result, Query, Answer>>
@@ -53,15 +59,21 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   /**
    * Replaces the group's member on `from`, which may be down, with a new one on `to`, which may be the same host. The group keeps serving.
    * If `to` has a member already and the group has four, six or so on, it only removes the one on `from`.
-   * @throws GROUP_UNKNOWN, MEMBER_UNKNOWN, MEMBER_EXISTS, MEMBERSHIP_PENDING, ABORTED, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   * @throws ABORTED, with the `cause` if the new member has failed. GROUP_UNKNOWN, MEMBER_UNKNOWN, MEMBER_EXISTS, MEMBERSHIP_PENDING,
+   * NO_SPACE, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
    */
   move(name: string, options: HostCallOptions & { readonly from: string; readonly to: string }): Promise<void>
   /**
-   * Creates the group from a file of `backup`, and deletes any group of that name. `hosts` must include this host, and defaults to the
-   * hosts of that group, or to all. The time limit does not cover reading the file.
-   * @throws INVALID, GROUP_ELSEWHERE, MEMBER_UNKNOWN, DISK_FULL, IO_ERROR, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   * Creates the group from a file of `backup`, and deletes any group of that name once a state machine has read the file. To replace a
+   * group with another group's backup, name that one in `from`. `hosts` must include this host, and defaults to the hosts of the replaced
+   * group, or to all. The time limit does not cover reading the file.
+   * @throws INVALID, GROUP_ELSEWHERE, MEMBER_UNKNOWN, NO_SPACE, DISK_FULL, IO_ERROR, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
    */
-  restore(name: string, path: string, options?: HostCallOptions & { readonly hosts?: readonly string[] }): Promise<void>
+  restore(
+    name: string,
+    path: string,
+    options?: HostCallOptions & { readonly hosts?: readonly string[]; readonly from?: string },
+  ): Promise<void>
   /**
    * Deletes a group and its files on all hosts. A host that is down does so when it returns. The name is free at once.
    * @throws GROUP_UNKNOWN, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
@@ -75,6 +87,6 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   removeHost(name: string, options?: HostCallOptions): Promise<void>
   /** The metrics of all groups in the Prometheus text format, with the label `group`. The series of the list of groups have no label. */
   metrics(): string
-  /** Hands over the leadership of each group, and closes everything. */
+  /** Hands over the leadership of each group, and closes everything. It logs and leaves a state machine that is still busy after 10 s. */
   close(): Promise<void>
 }

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { StateMachine } from '@balsa/raft'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { defaultMaxGroups } from './group-limit.js'
 import { Host } from './host.js'
 import type { HostOptions } from './host-types.js'
 
@@ -159,6 +160,68 @@ it('says why it reaches no quorum after a restart with another secret', { timeou
   await vi.waitFor(() => expect(warnings).toHaveBeenCalledWith(expect.stringContaining(cause), 'BalsaWarning'), { timeout: 20_000 })
   const message: unknown = expect.stringContaining(cause)
   await expect(wrong.list({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'DEADLINE', message })
+})
+
+it("admits a host, and replaces its lost disk, through a current host's address once the initial one is gone", async () => {
+  const [addressA = '', addressB = '', addressC = '', addressD = ''] = await freeAddresses(4)
+  const open = async (id: string, more: Pick<HostOptions, 'hosts' | 'joinAs' | 'replaceLostDisk'>): Promise<Counters> => {
+    const host = await Host.open({
+      ...more,
+      id,
+      dataDir: join(root, id),
+      core: { electionTimeoutMs: 600 },
+      stateMachine: counter,
+      exactlyOnce: true,
+    })
+    running.push(host)
+    return host
+  }
+  const allVote = (host: Counters) =>
+    vi.waitFor(async () => expect((await host.hosts()).filter(({ stage }) => stage !== 'settled')).toEqual([]), { timeout: 20_000 })
+  const initial = { a: addressA }
+  const a = await open('a', { hosts: initial })
+  await a.addHost('b', addressB)
+  expect((await a.hosts()).find(({ name }) => name === 'b')).toMatchObject({ healthy: false })
+  await a.addHost('c', addressC)
+  const [b] = await Promise.all([open('b', { hosts: initial, joinAs: addressB }), open('c', { hosts: initial, joinAs: addressC })])
+  await allVote(b)
+  await b.removeHost('a')
+  await a.closed
+
+  await b.addHost('d', addressD)
+  const throughB = { hosts: { b: addressB }, joinAs: addressD }
+  const d = await open('d', throughB)
+  await allVote(b)
+  await b.create('one')
+  expect(await add(d, 'one', 2)).toBe(2)
+  await d.close()
+  await rm(join(root, 'd'), { recursive: true })
+  expect(await read(await open('d', { ...throughB, replaceLostDisk: true }), 'one')).toBe(2)
+  await b.close()
+  expect(await add(await open('b', { hosts: { d: addressD }, joinAs: addressB }), 'one', 1)).toBe(3)
+})
+
+it('keeps to maxGroups, and knows which group a backup is of', async () => {
+  const [address = ''] = await freeAddresses(1)
+  const host = await Host.open({ id: 'a', hosts: { a: address }, dataDir: root, maxGroups: 2, stateMachine: counter })
+  running.push(host)
+  for (const name of ['ünö', 'two']) await host.create(name)
+  await expect(host.create('three')).rejects.toMatchObject({ code: 'NO_SPACE' })
+  await add(host, 'ünö', 5)
+  const path = join(root, 'backup')
+  await (await host.group('ünö')).backup(path)
+  await expect(host.restore('two', path)).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining('"ünö"') })
+  await host.restore('two', path, { from: 'ünö' })
+  expect(await read(host, 'two')).toBe(5)
+})
+
+it('takes by default as many groups as its descriptors and its heap allow', () => {
+  const [ample, gib] = [1_000_000, 1024 ** 3]
+  expect({
+    ample: defaultMaxGroups(ample, 4 * gib),
+    fewDescriptors: defaultMaxGroups(1024, 4 * gib),
+    smallHeap: defaultMaxGroups(ample, gib / 4),
+  }).toEqual({ ample: 2000, fewDescriptors: 240, smallHeap: 256 })
 })
 
 it('names the option that is wrong', async () => {

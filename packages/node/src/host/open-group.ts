@@ -48,7 +48,7 @@ function withGroup(logger: Logger, group: string): Logger {
 
 export async function openGroup<Result, Query, Answer>(
   plan: GroupPlan<Result, Query, Answer>,
-  { group: name, machineDirectory: directory, settings, onReplica, ...member }: GroupMemberPorts,
+  { group: name, machineDirectory: directory, settings, mayNameBackups, onReplica, ...member }: GroupMemberPorts,
 ): Promise<NodeReplica<Result, Query, Answer>> {
   const given = plan.logger && withGroup(plan.logger, name)
   const warn = warnerOf(`Host.open: ${plan.ports.directory}: group ${JSON.stringify(name)}`, given)
@@ -65,6 +65,7 @@ export async function openGroup<Result, Query, Answer>(
     throw error
   }
   const { member: opened } = planned.onStarted(lifecycle, { path: member.directory, close: () => Promise.resolve() })
+  opened.groupOfBackups = () => (mayNameBackups() ? name : undefined)
   Object.assign(opened.replica, retriedReads(opened.replica, ports.clock))
   const replica = Object.assign(opened.replica, applicationCalls(opened), MEMBERSHIP_CALLS)
   return guardReplica(replica) as NodeReplica<Result, Query, Answer>

@@ -14,6 +14,7 @@ import { MEMBERSHIP_DEADLINE_MS, replicaSettings } from '../node-replica.js'
 import { openNodeMember, warnerOf } from '../replica/node-member.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { SupervisedReplica } from '../replica/supervised-replica.js'
+import { defaultMaxGroups } from './group-limit.js'
 import type { Host, HostCallOptions, HostOptions } from './host-types.js'
 import { LinkFailures } from './link-failures.js'
 import { openGroup } from './open-group.js'
@@ -37,7 +38,7 @@ export async function openHost<Result, Query, Answer>(
   const given = replicaSettings(options)
   const timeouts = timeoutsOf(given)
   const settings = { ...given, core: { ...given.core, ...timeouts } }
-  const [link, list] = [new SharedLink(new NodeClock()), new GroupList()]
+  const [link, list] = [new SharedLink(new NodeClock()), new GroupList(options.maxClusterVersion)]
   // The list takes the groups' `core`, so that a mistake in it fails here, and not in every group.
   const listSettings = {
     ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),
@@ -75,7 +76,9 @@ export async function openHost<Result, Query, Answer>(
     listReplica: () => member.replica as Replica<ListResult>,
     heartbeatIntervalMs: timeouts.heartbeatIntervalMs,
     replaceLostDisk: cluster.replaceLostDisk === true,
+    maxGroups: options.maxGroups ?? defaultMaxGroups(),
     openMember: (group) => openGroup(plan, group),
+    listFolders: (path) => plan.ports.fileSystem.list(path),
     removeDirectory: (path) => removeDirectory(plan.ports.fileSystem, path),
   })
   closeGroups = () => groups.close()
@@ -128,8 +131,8 @@ function hostCalls<Result, Query, Answer>(
       await groups.move(name, { ...limit, from: options.from, to: options.to })
     },
     restore: async (name, path, options = {}) => {
-      const timeoutMs = timeoutOf('restore', options, { hosts: 'any' })
-      await groups.restore(name, await readBackup(path), { timeoutMs, hosts: options.hosts })
+      const timeoutMs = timeoutOf('restore', options, { hosts: 'any', from: 'string' })
+      await groups.restore(name, await readBackup(path), { timeoutMs, hosts: options.hosts, from: options.from })
     },
     delete: async (name, options = {}) => groups.delete(name, limitOf('delete', options)),
     hosts: async (options = {}) => membership.members({ deadlineMs: timeoutOf('hosts', options) }),
@@ -162,5 +165,5 @@ async function readBackup(path: string): Promise<Parameters<GroupHost<NodeReplic
   if (saved.isMachineState !== true) throw new BalsaError('INVALID', `restore: ${path} is not a backup of a group or of Replica.open`)
   // Open the file only when it is read, because the restore may be refused first.
   const chunks = { [Symbol.asyncIterator]: () => saved.chunks('')[Symbol.asyncIterator]() }
-  return { index: Math.max(1, saved.head.appliedIndex), timeMs: saved.head.timeMs, chunks }
+  return { index: Math.max(1, saved.head.appliedIndex), timeMs: saved.head.timeMs, group: saved.group, chunks }
 }

@@ -1,35 +1,10 @@
 import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { formatId } from '../base/types.js'
-import type { GroupInfo } from './group-host.js'
 import { GroupList } from './group-list.js'
+import { ABC, backup, directoriesOn, ignore, listOn, settle, withGroup } from './group-fixtures.test-support.js'
 import { chunksOf, POISON, type TestHost, TestHosts } from './hosts.test-support.js'
 import { decodeLinkMessage, isLinkMessage } from './link-messages.js'
-
-const ABC = ['a', 'b', 'c']
-const ignore = (): void => undefined
-const backup = () => ({ index: 40, timeMs: 0, chunks: chunksOf(7, 8) })
-const listOn = (host: TestHost): Promise<GroupInfo[]> => host.groups.list({ stale: true, untilMs: 0 })
-const directoriesOn = async (host: TestHost): Promise<number> => new Set((await host.files()).map((path) => path.split('/')[3])).size
-
-/** Starts hosts with the group g on a, b and c, which holds [1]. */
-async function withGroup(names = 'abc', seed = 1) {
-  const hosts = await new TestHosts(names, seed).start()
-  const [a, b, c, d] = hosts.all as [TestHost, TestHost, TestHost, TestHost]
-  await hosts.run(a.groups.create('g', { ...hosts.limit, hosts: ABC }))
-  await hosts.write('a', 'g', 1)
-  await hosts.read('c', 'g')
-  return { hosts, a, b, c, d }
-}
-
-/** Waits until every host is current, and nothing that the list records is left to do. */
-async function settle(hosts: TestHosts): Promise<void> {
-  for (const { listMember } of hosts.all) await hosts.run(listMember.replica.waitFor('caught-up', hosts.limit))
-  const isDone = ({ list }: TestHost): boolean =>
-    list.retired.size + list.staged.size === 0 &&
-    [...list.groups.values()].every(({ votes }) => votes.every((members) => members.length === 1 && members[0]?.incarnation !== 0))
-  await hosts.until(() => hosts.all.every(isDone))
-}
 
 describe('calls', () => {
   it('lets one of two concurrent creations win, and says where a group lives', async () => {
@@ -208,7 +183,7 @@ describe('faults', () => {
     const unblock = hosts.network.addFilter(({ to, message }) => to !== c.id || isLinkMessage(message))
     await hosts.run(c.start())
     await hosts.clock.advanceAsync(8000)
-    expect(await listOn(c)).toMatchObject([{ id: before?.id, state: 'running', leader: null }])
+    expect(await listOn(c)).toMatchObject([{ id: before?.id, state: 'no-majority', leader: null }])
     unblock()
     await settle(hosts)
     expect((await listOn(c))[0]?.id).not.toBe(before?.id)

@@ -1,31 +1,14 @@
 /** The calls of a host. Each records its change in the list of groups, and waits while the hosts carry it out (reconciler.ts). */
 import { BalsaError, invariant } from '@balsa/util/internal'
-import { formatId, type MemberId } from '../base/types.js'
+import type { MemberId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
-import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, unknownGroup } from './group-list.js'
-import type { LocalMember } from './local-member.js'
+import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, type Succession, unknownGroup } from './group-list.js'
+import { type GroupInfo, LocalGroups, quoted, whereIs } from './local-groups.js'
 import { restoreFiles } from './member-files.js'
+import { moveOutcome } from './move-outcome.js'
 import type { HostPorts, OpenedMember } from './ports.js'
-import { Reconciler } from './reconciler.js'
-
-/** A group, as one host sees it. */
-export interface GroupInfo {
-  /** The name that the group was created with. */
-  readonly name: string
-  /** In hexadecimal. A group that is restored, or created again, gets a new one. */
-  readonly id: string
-  /** The hosts that it lives on once its moves have ended, in the order in which they are preferred as its leader. */
-  readonly hosts: readonly string[]
-  /** The moves that have not ended yet. */
-  readonly moves: readonly { readonly from: string; readonly to: string }[]
-  /** The state of this host's member, or `elsewhere` if it has none. */
-  readonly state: 'opening' | 'running' | 'closed' | 'failed' | 'elsewhere'
-  /** The host that leads, if this host's member knows it. */
-  readonly leader: string | null
-  /** Why this host's member has failed, also if a move is replacing it. */
-  readonly error: BalsaError | null
-}
+import { Reconciler, unlessRefused } from './reconciler.js'
 
 /** When a call gives up, on the host's clock. */
 interface Limit {
@@ -36,13 +19,24 @@ interface Placement {
   readonly hosts?: readonly string[] | undefined
 }
 
+interface Backup extends FoundingState {
+  /** The name of the group that it was taken from, if it says. */
+  readonly group?: string | undefined
+}
+
+interface RestoreOptions extends Placement {
+  readonly timeoutMs: number
+  /** The group that the backup may be of. Default: the restored one. */
+  readonly from?: string | undefined
+}
+
 const MAX_NAME_LENGTH = 256
 /** How often a wait looks at what the list does not show, such as lost connections. */
 const RECHECK_MS = 250
 /** How long a call waits for a connected host to delete its files. One whose disk hangs is then treated like one that is down. */
 const CLEANUP_MS = 5000
-
-const quoted = (name: string): string => `the group ${JSON.stringify(name)}`
+/** How long `group` waits for the hosts to elect a leader, before it says where the local list has a group. */
+const LIST_WAIT_MS = 3000
 
 function requireName(name: string): void {
   if (typeof name !== 'string' || name.length === 0 || name.length > MAX_NAME_LENGTH || !name.isWellFormed())
@@ -54,22 +48,45 @@ const unfinished = (what: string): BalsaError =>
     hint: 'The hosts finish it by themselves once they run and reach each other. list() shows its state on each host.',
   })
 
+/** Faults of the disk keep their codes. */
+function rejectedBackup(name: string, cause: BalsaError): BalsaError {
+  if (!['STATE_MACHINE_FAILED', 'NEWER_VERSION', 'CONFIG'].includes(cause.code)) return cause
+  return new BalsaError(
+    'INVALID',
+    `the state machine of ${quoted(name)} has rejected the backup, and nothing was changed: ${cause.message}`,
+    {
+      cause,
+    },
+  )
+}
+
+function requireSource(name: string, { group }: Backup, from: string | undefined): void {
+  if (group === undefined || from === undefined || group === from) return
+  throw new BalsaError('INVALID', `the backup is of ${quoted(group)}, not of ${quoted(from)}`, {
+    hint: `To give ${quoted(name)} this state all the same, pass { from: ${JSON.stringify(group)} }.`,
+  })
+}
+
 export class GroupHost<Opened extends OpenedMember> {
   readonly #ports: HostPorts<Opened>
   readonly #reconciler: Reconciler<Opened>
+  readonly #local: LocalGroups<Opened>
   readonly #waiters = new Set<() => void>()
+  /** Whether the last attempt to catch up with the list has timed out. */
+  #isListDown = false
   #closing: Promise<void> | null = null
 
   /** Starts opening the groups that the local list has. The list's member must have started. */
   constructor(ports: HostPorts<Opened>) {
     this.#ports = ports
     this.#reconciler = new Reconciler(ports, () => this.#wake())
+    this.#local = new LocalGroups(ports, this.#reconciler)
   }
 
   /** The members that have opened and were not deleted since, with the names of their groups. */
   *opened(): Generator<readonly [string, Opened]> {
     for (const group of this.#ports.list.groups.values()) {
-      const opened = this.#localOf(group)?.opened ?? null
+      const opened = this.#local.localOf(group)?.opened ?? null
       if (opened !== null) yield [group.name, opened]
     }
   }
@@ -78,28 +95,28 @@ export class GroupHost<Opened extends OpenedMember> {
   async create(name: string, { hosts, ...limit }: Placement & Limit): Promise<void> {
     requireName(name)
     await this.#catchUp(limit)
-    const names = this.#requireHosts(hosts ?? this.#stayingHosts())
+    const names = this.#requireHosts(hosts ?? this.#defaultHosts())
+    if (!this.#ports.list.groups.has(name)) this.#requireRoom(name, names)
     const members = names.map((host) => this.#reconciler.newMember(host))
     const id = drawId(this.#ports.random)
     await this.#reconciler.record({ type: 'create', name, id, members, hostIds: this.#idsOf(names) }, limit)
     await this.#untilServing(name, id, limit, unfinished(`the creation of ${quoted(name)}`))
   }
 
-  /** Returns this host's member. It needs the list's quorum only if the local list has no such member. */
+  /** Returns this host's member once it has the state. It needs the list's quorum only if the local list has no such group. */
   async group(name: string, limit: Limit): Promise<Opened> {
     requireName(name)
-    if (this.#ownIn(this.#ports.list.groups.get(name)).length === 0) await this.#catchUp(limit)
-    const late = (): BalsaError => new BalsaError('DEADLINE', `${quoted(name)} has not opened on this host yet`)
-    return this.#until(() => this.#find(name), limit, late)
+    const listed = this.#ports.list.groups.get(name)
+    if (listed === undefined) await this.#catchUp(limit)
+    else if (this.#local.ownIn(listed).length === 0) await this.#tryToCatchUp(limit)
+    const late = (): BalsaError => new BalsaError('DEADLINE', `${quoted(name)} has not opened on this host yet, or is still being copied`)
+    return this.#until(() => this.#local.find(this.#listed(name)), limit, late)
   }
 
   async list({ stale, ...limit }: Limit & { readonly stale: boolean }): Promise<GroupInfo[]> {
     this.#requireOpen()
     if (!stale) await this.#catchUp(limit)
-    const described = [...this.#ports.list.groups.values()].map((group) => {
-      const info = this.#describe(group)
-      return { ...info, error: info.error ?? this.#errorBeforeMove(group) }
-    })
+    const described = [...this.#ports.list.groups.values()].map((group) => this.#local.describe(group))
     return described.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
@@ -111,40 +128,42 @@ export class GroupHost<Opened extends OpenedMember> {
     const group = this.#listed(name)
     const succession = group.votes.find((members) => members.some(({ host }) => host === from))
     if (succession === undefined)
-      throw new BalsaError('MEMBER_UNKNOWN', `${quoted(name)} has no member on ${JSON.stringify(from)}`, { hint: this.#whereIs(group) })
+      throw new BalsaError('MEMBER_UNKNOWN', `${quoted(name)} has no member on ${JSON.stringify(from)}`, { hint: whereIs(group) })
     const last = lastOf(succession)
     const isRepeated = succession.length > 1 && last.host === to && from !== to
     const member = isRepeated ? last : await this.#beginMove(name, last, to, limit)
-    const isSettled = (): true | undefined => {
-      const now = this.#listed(name).votes.find((members) => members.some(({ id }) => id === member.id))
-      if (now === undefined) throw new BalsaError('ABORTED', `a later call has replaced the move of ${quoted(name)}`)
-      return now[0]?.id === member.id || undefined
-    }
     const late = unfinished(`the move of ${quoted(name)}`)
-    await this.#until(isSettled, limit, () => late)
+    await this.#untilMoved(group, succession, member, limit, late)
     await this.#untilGone({ retired: succession }, limit, late)
   }
 
-  /** Replaces the group, or creates it, with a state. Nothing changes until the state is durable on this host. */
-  async restore(name: string, state: FoundingState, { hosts, timeoutMs }: Placement & { readonly timeoutMs: number }): Promise<void> {
+  /** Replaces the group, or creates it, with a state. Nothing changes until a state machine on this host has read it. */
+  async restore(name: string, state: Backup, { hosts, from, timeoutMs }: RestoreOptions): Promise<void> {
     requireName(name)
     const { clock, random, list, name: own } = this.#ports
-    // Writing the state may take any time, so the limit starts again afterwards.
+    // Writing and reading the state may take any time, so the limit starts again afterwards.
     const limit = (): Limit => ({ untilMs: clock.now() + timeoutMs })
     await this.#catchUp(limit())
     const former = list.groups.get(name)
-    const names = this.#requireHosts(hosts ?? (former === undefined ? this.#stayingHosts() : hostsOf(former)))
+    // Under a new name, another group's backup destroys nothing.
+    requireSource(name, state, from ?? former?.name)
+    const names = this.#requireHosts(hosts ?? (former === undefined ? this.#defaultHosts() : hostsOf(former)))
     const hostIds = this.#idsOf(names)
     if (!names.includes(own))
       throw new BalsaError('GROUP_ELSEWHERE', `${quoted(name)} is to live on ${names.join(', ')}: restore it on one of them`)
+    this.#requireRoom(name, names)
     const staged = { ...this.#reconciler.newMember(own), incarnation: drawId(random) }
-    const members = [staged, ...names.filter((host) => host !== own).map((host) => this.#reconciler.newMember(host))] as const
+    const members = [staged, ...names.filter((host) => host !== own).map((host) => this.#reconciler.newMember(host))]
     const id = drawId(random)
+    const group: ListedGroup = { id, name, votes: members.map((member) => [member]), founders: [] }
     let result: ListResult
     this.#reconciler.staging.add(staged.id)
     try {
       await this.#reconciler.record({ type: 'stage', member: staged, hostIds }, limit())
-      await this.#reconciler.withFiles(() => restoreFiles(this.#ports, id, members, state))
+      await this.#reconciler.withFiles(() => restoreFiles(this.#ports, group, staged, state))
+      const failure = await this.#reconciler.openStaged(group, staged)
+      this.#requireOpen()
+      if (failure !== null) throw rejectedBackup(name, failure)
       result = await this.#reconciler.record({ type: 'restore', name, id, members, hostIds }, limit())
     } finally {
       this.#reconciler.staging.delete(staged.id)
@@ -190,10 +209,22 @@ export class GroupHost<Opened extends OpenedMember> {
 
   /** Returns the member that is to replace `from`. */
   async #beginMove(name: string, from: HostedMember, to: string, limit: Limit): Promise<HostedMember> {
+    this.#requireRoom(name, [to])
     const member = this.#reconciler.newMember(to)
     const { successor } = await this.#reconciler.record({ type: 'replace', name, from: from.id, member, hostIds: this.#idsOf([to]) }, limit)
     invariant(successor !== undefined, 'a recorded move has a successor')
     return successor
+  }
+
+  /** Waits until the move to `target` has ended. `before` and `moved` are the group and the vote at its start. */
+  async #untilMoved(before: ListedGroup, moved: Succession, target: HostedMember, limit: Limit, late: BalsaError): Promise<void> {
+    const outcome = (): true | BalsaError | undefined => moveOutcome(before, moved, target, this.#ports.list.groups.get(before.name))
+    while ((await this.#until(outcome, limit, () => late)) !== true) {
+      // A list that is being repaired has forgotten the move for a while.
+      await this.#catchUp(limit).catch(() => Promise.reject(late))
+      const confirmed = outcome()
+      if (confirmed instanceof BalsaError) throw confirmed
+    }
   }
 
   #requireOpen(): void {
@@ -205,8 +236,30 @@ export class GroupHost<Opened extends OpenedMember> {
     await this.#ports.listReplica().waitFor('caught-up', { untilMs })
   }
 
-  #stayingHosts(): string[] {
-    return this.#reconciler.hostNames().filter((host) => this.#ports.list.leaving(this.#idsOf([host])) === undefined)
+  /** Like `#catchUp`, but gives up soon if the hosts have no majority, and then at once until they have a leader again. */
+  async #tryToCatchUp({ untilMs }: Limit): Promise<void> {
+    const nowMs = this.#ports.clock.now()
+    if (this.#isListDown && this.#ports.listReplica().status().leaderId === null) return
+    try {
+      await this.#catchUp({ untilMs: nowMs + Math.min(LIST_WAIT_MS, (untilMs - nowMs) / 2) })
+      this.#isListDown = false
+    } catch (error) {
+      if (!(error instanceof BalsaError) || error.code !== 'DEADLINE') throw error
+      this.#isListDown = true
+    }
+  }
+
+  /** The hosts that have joined, and are not being removed. A host that was added gets its vote only once it runs. */
+  #defaultHosts(): string[] {
+    const { members, voters } = this.#ports.listReplica().status().configuration
+    const joined = members.flatMap(({ id, name }) => (voters.includes(id) ? name : []))
+    return joined.filter((host) => this.#ports.list.leaving(this.#idsOf([host])) === undefined)
+  }
+
+  /** The list checks this again. It knows a host's limit only once that host has declared it. */
+  #requireRoom(name: string, hosts: readonly string[]): void {
+    const { list, name: own, maxGroups } = this.#ports
+    for (const host of hosts) unlessRefused(list.refusalIfFull(name, host, host === own ? maxGroups : undefined) ?? {})
   }
 
   #idsOf(hosts: readonly string[]): MemberId[] {
@@ -231,75 +284,16 @@ export class GroupHost<Opened extends OpenedMember> {
     return group
   }
 
-  #whereIs(group: ListedGroup): string {
-    return `It lives on ${hostsOf(group).join(', ')}.`
-  }
-
-  /** This host's members of a group, the oldest first. Leaves out one that has stopped and is being replaced. */
-  #ownIn(group: ListedGroup | undefined): HostedMember[] {
-    const isOver = ({ id }: HostedMember): boolean => this.#reconciler.members.get(id)?.state === 'stopped'
-    const current = group?.votes.flatMap((members) => members.filter((member) => member === lastOf(members) || !isOver(member))) ?? []
-    return current.filter(({ host }) => host === this.#ports.name)
-  }
-
-  /** Why a member that is being replaced has failed. The move may still need its vote. */
-  #errorBeforeMove({ votes }: ListedGroup): BalsaError | null {
-    const leaving = votes.flatMap((members) => members.slice(0, -1)).map(({ id }) => this.#reconciler.members.get(id))
-    return (
-      leaving.find((local) => local?.isLost === false && local.error?.family === 'fatal' && local.error.code !== 'REMOVED')?.error ?? null
-    )
-  }
-
-  #localOf(group: ListedGroup): LocalMember<Opened> | undefined {
-    const [own] = this.#ownIn(group)
-    return own && this.#reconciler.members.get(own.id)
-  }
-
-  #describe(group: ListedGroup): GroupInfo {
-    const [own] = this.#ownIn(group)
-    const local = this.#localOf(group)
-    const isReplacing = local?.isLost === true && this.#ports.replaceLostDisk
-    const error = (isReplacing ? null : local === undefined ? own && this.#reconciler.obstacles.get(own.id) : local.error) ?? null
-    const running = local?.state === 'running' ? local.replica : null
-    const state = isReplacing || local === undefined ? 'opening' : local.state === 'stopped' ? 'closed' : local.state
-    return {
-      name: group.name,
-      id: formatId(group.id),
-      hosts: hostsOf(group),
-      moves: group.votes.flatMap((members) => (members.length > 1 ? { from: members[0]?.host ?? '', to: lastOf(members).host } : [])),
-      state: own === undefined ? 'elsewhere' : error === null ? state : 'failed',
-      leader: group.votes.flat().find(({ id }) => id === running?.leaderId)?.host ?? null,
-      error,
-    }
-  }
-
-  /** Returns undefined while the member opens. Opens it again if the application has closed it. */
-  #find(name: string): Opened | undefined {
-    const group = this.#listed(name)
-    const local = this.#localOf(group)
-    if (local?.state === 'running' && local.replica?.status().state === 'running') return local.opened ?? undefined
-    const { state, error } = this.#describe(group)
-    const { name: own } = this.#ports
-    if (state === 'elsewhere')
-      throw new BalsaError('GROUP_ELSEWHERE', `${quoted(name)} has no member on ${own}`, { hint: this.#whereIs(group) })
-    if (error !== null)
-      throw new BalsaError('STOPPED', `${quoted(name)} has stopped on ${own}: ${error.message}`, { cause: error, hint: error.hint })
-    if (state !== 'closed') return undefined
-    for (const { id } of this.#ownIn(group)) this.#reconciler.members.delete(id)
-    this.#reconciler.schedule()
-    return undefined
-  }
-
   async #untilServing(name: string, id: number, limit: Limit, late: BalsaError): Promise<void> {
     const isFounded = (): ListedGroup | undefined => {
       const group = this.#listed(name)
       if (group.id !== id) throw new BalsaError('ABORTED', `a later call has replaced ${quoted(name)}`)
-      const isOpen = this.#ownIn(group).length === 0 || this.#find(name) !== undefined
+      const isOpen = this.#local.ownIn(group).length === 0 || this.#local.find(group) !== undefined
       const claimed = group.votes.filter((members) => members.some(({ incarnation }) => incarnation !== 0))
       return isOpen && 2 * claimed.length > group.votes.length ? group : undefined
     }
     try {
-      await this.#localOf(await this.#until(isFounded, limit, () => late))?.replica?.waitFor('caught-up', limit)
+      await this.#local.localOf(await this.#until(isFounded, limit, () => late))?.replica?.waitFor('caught-up', limit)
     } catch (error) {
       // These codes would say that nothing has changed.
       if (!(error instanceof BalsaError) || (error.code !== 'DEADLINE' && error.code !== 'STOPPED')) throw error

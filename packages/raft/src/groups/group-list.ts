@@ -2,11 +2,15 @@
  * The list of groups: the state machine of the Raft group that the hosts form. It records facts, and each host acts on them.
  *
  * Commands, results and the snapshot are JSON. Ids of groups and members are random, and never used again.
+ *
+ * The list's own `machineVersion` keeps newer commands out of the log until every host knows them.
  */
 import { BalsaError, ByteWriter, type ErrorCode, unreachable } from '@balsa/util/internal'
 import type { MemberId } from '../base/types.js'
+import { hasRule, LATEST_VERSION } from '../base/version-rules.js'
 import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
 import type { ResultCodec } from '../replica/sessions/session-table.js'
+import { findUneven, ranked } from './leader-order.js'
 
 export interface HostedMember {
   readonly id: MemberId
@@ -25,6 +29,24 @@ export interface ListedGroup {
   readonly votes: readonly Succession[]
   /** The members that start with the initial configuration. A restored group has none: only the member with the state may lead at first. */
   readonly founders: readonly HostedMember[]
+  /** The latest failure of a move to each host. */
+  readonly failures?: readonly MoveFailure[]
+}
+
+/** Why the target of a move has stopped. */
+export interface MoveFailure {
+  readonly id: MemberId
+  readonly host: string
+  readonly code: ErrorCode
+  readonly message: string
+}
+
+/** What a host says about itself. It stays known while the host is down. */
+export interface Declaration {
+  readonly host: string
+  readonly maxGroups: number
+  /** The lowest `machineVersion` of the state machines that its process has created. */
+  readonly machineVersion: number
 }
 
 /** The ids that the chosen hosts had in the list's own configuration. A name would not do, because a removed host's can be used again. */
@@ -63,6 +85,19 @@ type Change =
   /** Refused if a group has a member on the host. Afterwards, none can be placed there. */
   | { readonly type: 'beginRemoval'; readonly removal: Removal }
   | { readonly type: 'cancelRemoval'; readonly id: number }
+  | { readonly type: 'declare'; readonly declaration: Declaration }
+  /** The target of a move has stopped. Unless it has its vote already, the group's leader removes it, and `revert` follows. */
+  | { readonly type: 'fail'; readonly name: string; readonly failure: MoveFailure }
+  /** Ends a move: the group has committed a configuration in which `kept` votes, and its successors up to `id` can never be added. */
+  | { readonly type: 'revert'; readonly name: string; readonly id: MemberId; readonly kept: MemberId }
+  /** Changes the preferred leaders of some groups, so that they are spread more evenly. */
+  | { readonly type: 'spread' }
+
+/** The list's `machineVersion` that stands for the rule `hostFacts`, and the commands that need it. */
+export const FACTS_VERSION = 2
+const FACT_COMMANDS: ReadonlySet<Change['type']> = new Set(['declare', 'fail', 'revert', 'spread'])
+/** The most groups that one `spread` changes. Each takes a pass over all groups. */
+const MAX_SPREAD = 16
 
 export interface ListResult {
   readonly refusal?: { readonly code: ErrorCode; readonly message: string; readonly hint?: string }
@@ -74,11 +109,12 @@ export interface ListResult {
   readonly successor?: HostedMember
 }
 
-interface Snapshot {
+export interface ListSnapshot {
   readonly groups: readonly ListedGroup[]
   readonly staged: readonly HostedMember[]
   readonly retired: readonly HostedMember[]
   readonly removals: readonly Removal[]
+  readonly declarations: readonly Declaration[]
 }
 
 export const encodeJson = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value))
@@ -102,20 +138,7 @@ const refuse = (code: ErrorCode, message: string, hint?: string): ListResult => 
 const refuseUnknown = (name: string): ListResult => refuse('GROUP_UNKNOWN', unknownGroup(name).message)
 const byId = (members: readonly HostedMember[]): Map<MemberId, HostedMember> => new Map(members.map((member) => [member.id, member]))
 
-/** Orders the votes so that each choice of leader is the host that is least often the choice after the same earlier ones. */
-function ranked(votes: readonly Succession[], others: readonly ListedGroup[]): Succession[] {
-  const left = [...votes]
-  const order: Succession[] = []
-  let alike = others.map(hostsOf)
-  while (left.length > 0) {
-    const following = left.map((succession) => alike.filter((hosts) => hosts[order.length] === lastOf(succession).host))
-    const counts = following.map(({ length }) => length)
-    const at = counts.indexOf(Math.min(...counts))
-    alike = following[at] ?? []
-    order.push(...left.splice(at, 1))
-  }
-  return order
-}
+const isOn = ({ votes }: ListedGroup, host: string): boolean => votes.some((members) => members.some((member) => member.host === host))
 
 export class GroupList implements StateMachine<ListResult, void, void> {
   /** Called after each change. It must not throw. */
@@ -124,6 +147,16 @@ export class GroupList implements StateMachine<ListResult, void, void> {
   #staged = new Map<MemberId, HostedMember>()
   #retired = new Map<MemberId, HostedMember>()
   #removals: readonly Removal[] = []
+  #declarations = new Map<string, Declaration>()
+  readonly machineVersion: number
+
+  constructor(maxClusterVersion: number = LATEST_VERSION) {
+    this.machineVersion = hasRule(maxClusterVersion, 'hostFacts') ? FACTS_VERSION : 1
+  }
+
+  commandVersion(command: Uint8Array): number {
+    return FACT_COMMANDS.has((decodeJson(command) as ListCommand).type) ? FACTS_VERSION : 1
+  }
 
   get groups(): ReadonlyMap<string, ListedGroup> {
     return this.#groups
@@ -133,9 +166,34 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     return this.#staged
   }
 
-  /** The members whose directories are to be deleted. Mere absence never allows that, because the list may be stale. */
+  /** The members whose directories are to be deleted. */
   get retired(): ReadonlyMap<MemberId, HostedMember> {
     return this.#retired
+  }
+
+  get declarations(): ReadonlyMap<string, Declaration> {
+    return this.#declarations
+  }
+
+  /** The ids of all members that have a vote, or are staged or retired. */
+  memberIds(): Set<MemberId> {
+    const voting = [...this.#groups.values()].flatMap(({ votes }) => votes.flat().map(({ id }) => id))
+    return new Set([...voting, ...this.#staged.keys(), ...this.#retired.keys()])
+  }
+
+  /** Returns a group whose preferred leaders `spread` would change. */
+  findUneven(): ListedGroup | undefined {
+    const groups = [...this.#groups.values()]
+    return groups[findUneven(groups.map(hostsOf))]
+  }
+
+  /** Returns the refusal if a member of this group would take the host beyond its limit. */
+  refusalIfFull(name: string, host: string, maxGroups: number | undefined = this.#declarations.get(host)?.maxGroups): ListResult | null {
+    if (maxGroups === undefined || this.#groups.size < maxGroups) return null
+    const there = [...this.#groups.values()].filter((group) => isOn(group, host))
+    if (there.length < maxGroups || there.some((group) => group.name === name)) return null
+    const hint = 'Choose other hosts, or move or delete groups. If that host has the memory and file descriptors for more, raise maxGroups.'
+    return refuse('NO_SPACE', `the host ${host} has ${there.length} groups, and its limit is ${maxGroups}`, hint)
   }
 
   /** Returns the name of one of these hosts whose removal has begun. */
@@ -154,11 +212,12 @@ export class GroupList implements StateMachine<ListResult, void, void> {
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    const state: Snapshot = {
+    const state: ListSnapshot = {
       groups: [...this.#groups.values()],
       staged: [...this.#staged.values()],
       retired: [...this.#retired.values()],
       removals: this.#removals,
+      declarations: [...this.#declarations.values()],
     }
     return (async function* () {
       yield encodeJson(state)
@@ -173,11 +232,13 @@ export class GroupList implements StateMachine<ListResult, void, void> {
       staged = [],
       retired = [],
       removals = [],
-    } = (writer.length === 0 ? {} : decodeJson(writer.view())) as Partial<Snapshot>
+      declarations = [],
+    } = (writer.length === 0 ? {} : decodeJson(writer.view())) as Partial<ListSnapshot>
     this.#groups = new Map(groups.map((group) => [group.name, group]))
     this.#staged = byId(staged)
     this.#retired = byId(retired)
     this.#removals = removals
+    this.#declarations = new Map(declarations.map((declaration) => [declaration.host, declaration]))
     this.onChange()
   }
 
@@ -188,13 +249,13 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     switch (command.type) {
       case 'create':
         if (this.#groups.has(command.name)) return refuse('GROUP_EXISTS', `there is a group ${JSON.stringify(command.name)} already`)
-        return this.#add(command, command.members)
+        return this.#refusalIfAnyFull(command) ?? this.#add(command, command.members)
       case 'delete':
         return this.#groups.has(command.name) ? this.#delete(command.name) : refuseUnknown(command.name)
       case 'claim':
         return this.#claim(command.member)
       case 'replace':
-        return this.#replace(command)
+        return this.refusalIfFull(command.name, command.member.host) ?? this.#replace(command)
       case 'settle':
         return this.#settle(command)
       case 'stage':
@@ -203,7 +264,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
       case 'abandon':
         return this.#retire(this.#unstage(command.id))
       case 'restore':
-        return this.#restore(command)
+        return this.#refusalIfAnyFull(command) ?? this.#restore(command)
       case 'forget':
         this.#retired.delete(command.id)
         return {}
@@ -212,15 +273,29 @@ export class GroupList implements StateMachine<ListResult, void, void> {
       case 'cancelRemoval':
         this.#removals = this.#removals.filter(({ id }) => id !== command.id)
         return {}
+      case 'declare':
+        this.#declarations.set(command.declaration.host, command.declaration)
+        return {}
+      case 'fail':
+        return this.#fail(command)
+      case 'revert':
+        return this.#revert(command)
+      case 'spread':
+        return this.#spread()
       default:
         return unreachable(command)
     }
   }
 
+  #refusalIfAnyFull({ name, members }: Extract<ListCommand, { readonly members: unknown }>): ListResult | undefined {
+    return members.map(({ host }) => this.refusalIfFull(name, host)).find((refusal) => refusal !== null)
+  }
+
   #beginRemoval(removal: Removal): ListResult {
-    const [group, ...others] = [...this.#groups.values()].filter(({ votes }) => votes.flat().some(({ host }) => host === removal.host))
+    const [group, ...others] = [...this.#groups.values()].filter((each) => isOn(each, removal.host))
     if (group === undefined) {
       this.#removals = [...this.#removals, removal]
+      this.#declarations.delete(removal.host)
       return {}
     }
     const more = others.length > 0 ? ` and of ${others.length} more` : ''
@@ -235,7 +310,16 @@ export class GroupList implements StateMachine<ListResult, void, void> {
 
   #putRanked(group: ListedGroup): void {
     const others = [...this.#groups.values()].filter(({ id }) => id !== group.id)
-    this.#groups.set(group.name, { ...group, votes: ranked(group.votes, others) })
+    this.#groups.set(group.name, { ...group, votes: ranked(group.votes, (succession) => lastOf(succession).host, others.map(hostsOf)) })
+  }
+
+  #spread(): ListResult {
+    for (let changed = 0; changed < MAX_SPREAD; changed++) {
+      const group = this.findUneven()
+      if (group === undefined) break
+      this.#putRanked(group)
+    }
+    return {}
   }
 
   #delete(name: string): ListResult {
@@ -293,5 +377,23 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     const at = moved.findIndex((member) => member.id === id)
     this.#putRanked({ ...group, votes: group.votes.map((succession) => (succession === moved ? moved.slice(at) : succession)) })
     return this.#retire(moved.slice(0, at))
+  }
+
+  #fail({ name, failure }: Extract<ListCommand, { readonly type: 'fail' }>): ListResult {
+    const group = this.#groups.get(name)
+    if (group?.votes.some((succession) => succession.length > 1 && lastOf(succession).id === failure.id) !== true) return {}
+    const others = group.failures?.filter(({ host }) => host !== failure.host) ?? []
+    this.#groups.set(name, { ...group, failures: [...others, failure] })
+    return {}
+  }
+
+  #revert({ name, id, kept }: Extract<ListCommand, { readonly type: 'revert' }>): ListResult {
+    const group = this.#groups.get(name)
+    const moved = group?.votes.find((succession) => [kept, id].every((wanted) => succession.some((member) => member.id === wanted)))
+    if (group === undefined || moved === undefined) return {}
+    const ended = moved.slice(0, moved.findIndex((member) => member.id === id) + 1).filter((member) => member.id !== kept)
+    const left = moved.filter((member) => !ended.includes(member))
+    this.#groups.set(name, { ...group, votes: group.votes.map((succession) => (succession === moved ? left : succession)) })
+    return this.#retire(ended)
   }
 }

@@ -1,5 +1,6 @@
 /** Runs hosts on the in-memory ports, with the production lifecycle for the list and for each group. */
 import { asMemberId, type Member, type MemberId } from '../base/types.js'
+import { LATEST_VERSION } from '../base/version-rules.js'
 import { crc32 } from '../log/crc32.js'
 import { Lifecycle } from '../member/lifecycle.js'
 import type { MemberPorts, ReplicaSettings } from '../member/options.js'
@@ -27,19 +28,24 @@ export async function* chunksOf(...values: number[]): AsyncGenerator<Uint8Array>
 }
 
 /** Keeps the first byte of each command. */
-function byteList(host: string): StateMachine<unknown, unknown, number[]> {
+function byteList(test: TestHost): StateMachine<unknown, unknown, number[]> {
+  const host = test.name
   let values: number[] = []
   return {
+    machineVersion: test.machineVersion,
     apply: (batch) =>
-      batch.map(({ command: [value = 0] }) => {
-        if (value === POISON && host === 'a') throw new Error('a bug in the state machine')
-        return values.push(value)
-      }),
+      test.hangsInApply
+        ? new Promise(() => undefined)
+        : batch.map(({ command: [value = 0] }) => {
+            if (value === POISON && host === 'a') throw new Error('a bug in the state machine')
+            return values.push(value)
+          }),
     query: () => [...values],
     snapshot: () => chunksOf(...values),
     restore: async (chunks) => {
       values = []
       for await (const chunk of chunks) values.push(...chunk)
+      if (values.length > 0) await test.afterRestore()
     },
   }
 }
@@ -85,6 +91,12 @@ export class TestHost {
   groups!: GroupHost<Running>
   list!: GroupList
   listMember!: Running
+  machineVersion = 1
+  hangsInApply = false
+  /** Awaited by a state machine that has read a state. */
+  afterRestore = (): Promise<void> => Promise.resolve()
+  /** The messages that the host has logged as errors. */
+  readonly errors: string[] = []
   readonly #hosts: TestHosts
   /** The memory file system does not list directories. */
   readonly #roots = new Set<string>()
@@ -97,7 +109,7 @@ export class TestHost {
     this.id = id
   }
 
-  async start({ replaceLostDisk = false } = {}): Promise<void> {
+  async start({ replaceLostDisk = false, maxGroups = 1000, maxClusterVersion = LATEST_VERSION } = {}): Promise<void> {
     const { clock: real, random, network, founders } = this.#hosts
     const { name, id, fileSystem } = this
     let isAlive = true
@@ -113,26 +125,32 @@ export class TestHost {
     }
     const makeDirectory = fileSystem.makeDirectory.bind(fileSystem)
     fileSystem.makeDirectory = (path) => makeDirectory(path).then(() => void this.#roots.add(path))
-    const [link, list] = [new SharedLink(clock), new GroupList()]
+    const [link, list] = [new SharedLink(clock), new GroupList(maxClusterVersion)]
     const ports = { clock, random, fileSystem, crc32, name, directory: '/data', bootId: 'one boot' }
     const own = {
-      identity: { clusterId: 1, memberId: id },
+      identity: { clusterId: this.#hosts.clusterId, memberId: id },
       members: founders.some((founder) => founder.id === id) ? founders : [],
       network: link.share({ ...link.network, createTransport: () => (transport = this.#keepHandlers(network.transport(id))) }),
       storage: { segmentBytes: 64 * 1024 },
     }
-    const listMember = await runMember({ ...ports, ...own }, () => ({ stateMachine: list, exactlyOnce: LIST_RESULTS }))
+    const listMember = await runMember({ ...ports, ...own }, () => ({ stateMachine: list, exactlyOnce: LIST_RESULTS, maxClusterVersion }))
     Object.assign(this, { list, listMember })
     this.groups = new GroupHost({
       ...ports,
       ...HOST_TIMEOUTS,
-      logger: SILENT,
+      logger: { ...SILENT, error: (_, message) => void this.errors.push(message) },
       link,
       list,
       listReplica: () => listMember.replica as Replica<ListResult>,
       replaceLostDisk,
+      maxGroups,
+      listFolders: (path) => this.listFolders(path),
       openMember: ({ settings, onReplica, ...member }) =>
-        runMember({ ...ports, ...member }, () => ({ ...settings, stateMachine: byteList(name), exactlyOnce: true }), onReplica),
+        runMember(
+          { ...ports, ...member },
+          () => ({ ...settings, stateMachine: byteList(this), exactlyOnce: true, snapshots: { trailingEntries: 0 } }),
+          onReplica,
+        ),
       removeDirectory: (path) => this.removeFiles(path, fileSystem),
     })
   }
@@ -160,9 +178,15 @@ export class TestHost {
   }
 
   async #directoriesIn(root: string, fileSystem: MemoryFileSystem): Promise<string[]> {
-    const known = [...this.#roots].filter((path) => path.startsWith(root))
+    const withParents = [...this.#roots].flatMap((path) => [path, path.slice(0, path.lastIndexOf('/'))])
+    const known = [...new Set(withParents)].filter((path) => path.startsWith(root))
     const present = await Promise.all(known.map((path) => fileSystem.exists(path)))
     return known.filter((_, at) => present[at])
+  }
+
+  async listFolders(path: string): Promise<string[]> {
+    const names = (await this.files()).flatMap((file) => (file.startsWith(`${path}/`) ? (file.slice(path.length).split('/')[1] ?? []) : []))
+    return [...new Set(names)]
   }
 
   async removeFiles(root: string, fileSystem: MemoryFileSystem = this.fileSystem): Promise<void> {
@@ -186,7 +210,8 @@ export class TestHosts {
   readonly clock: ManualClock = new ManualClock()
   readonly random: SeededRandom
   readonly network: MemoryNetwork
-  readonly all: readonly TestHost[]
+  readonly all: TestHost[]
+  clusterId = 1
   readonly founders: readonly Member[]
 
   constructor(names: string, seed = 1) {
@@ -238,6 +263,16 @@ export class TestHosts {
     const replica = await this.replica(host, group)
     await this.run(replica.waitFor('caught-up', this.limit))
     return replica.query(null)
+  }
+
+  /** Admits a host, and does not start it. */
+  async add(name: string, through: TestHost): Promise<TestHost> {
+    const host = new TestHost(this, name, asMemberId(this.all.length + 1))
+    const change = { type: 'add', member: memberOf(host), promote: true, witness: false } as const
+    await this.run(retryCall(this.clock, this.limit, (call) => through.listMember.change([change], call)))
+    await this.run(through.listMember.replica.waitFor('caught-up', this.limit))
+    this.all.push(host)
+    return host
   }
 
   /** Gives a host that has crashed an empty disk and a new id in the list, as `replaceLostDisk` does through the peer port. */

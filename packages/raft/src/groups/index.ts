@@ -1,4 +1,5 @@
-export { GroupHost, type GroupInfo } from './group-host.js'
+export { GroupHost } from './group-host.js'
+export type { GroupInfo } from './local-groups.js'
 export { GroupList, LIST_RESULTS, type ListResult } from './group-list.js'
 export { type GroupMemberPorts, HOST_TIMEOUTS } from './ports.js'
 export { SharedLink } from './shared-link.js'

@@ -3,6 +3,7 @@ import type { AbortSignalLike, BalsaError } from '@balsa/util/internal'
 import type { MemberLogger, MemberPorts, ReplicaSettings } from '../member/options.js'
 import type { CloseOptions, Replica } from '../replica/replica.js'
 import type { TICKS } from '../replica/scheduling/driver-timers.js'
+import type { DECLARED_VERSION } from '../replica/versions/machine-version.js'
 import type { GroupList, ListResult } from './group-list.js'
 import type { SharedLink } from './shared-link.js'
 
@@ -15,7 +16,9 @@ export interface GroupMemberPorts extends Pick<MemberPorts, 'directory' | 'ident
   readonly machineDirectory: string
   readonly signal: AbortSignalLike
   /** The settings to add to those of `startReplica`. */
-  readonly settings: Pick<ReplicaSettings<unknown, unknown, unknown>, 'addressOf' | typeof TICKS>
+  readonly settings: Pick<ReplicaSettings<unknown, unknown, unknown>, 'addressOf' | typeof TICKS | typeof DECLARED_VERSION>
+  /** Whether every host can read a backup that names its group. */
+  readonly mayNameBackups: () => boolean
   /** Must be called with each replica that the member opens. */
   readonly onReplica: (replica: Replica) => void
 }
@@ -26,7 +29,7 @@ export interface OpenedMember {
   close(options: CloseOptions): Promise<void>
 }
 
-export type ListReplica = Pick<Replica<ListResult>, 'propose' | 'waitFor' | 'status'>
+export type ListReplica = Pick<Replica<ListResult>, 'propose' | 'waitFor' | 'status' | 'supportedClusterVersion'>
 
 export interface HostPorts<Opened extends OpenedMember> extends Pick<MemberPorts, 'clock' | 'random' | 'fileSystem' | 'crc32'> {
   readonly name: string
@@ -43,8 +46,12 @@ export interface HostPorts<Opened extends OpenedMember> extends Pick<MemberPorts
   readonly heartbeatIntervalMs: number
   /** Whether a member whose directory is lost is replaced without a call. */
   readonly replaceLostDisk: boolean
+  /** The most groups that may be placed on this host. */
+  readonly maxGroups: number
   /** Starts a `Lifecycle`. Nothing stays open if it fails. */
   openMember(ports: GroupMemberPorts): Promise<Opened>
+  /** Returns the names of the folders in a directory that exists. */
+  listFolders(path: string): Promise<readonly string[]>
   /** Durably deletes a directory with all that it holds. No error if it is missing. */
   removeDirectory(path: string): Promise<void>
 }

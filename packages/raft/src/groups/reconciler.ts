@@ -5,20 +5,25 @@
  *   listed, no incarnation  -> make the directory, and claim it
  *   listed and claimed      -> open it, which needs no quorum of the list. If the directory is lost, stop, or ask for a successor
  *   has a successor         -> the group's leader changes the configuration, and then settles the move
+ *   a successor that stops  -> record the failure. The group's leader removes it, and then reverts the move
  *   staged, not by this run -> abandon it
  *   retired                 -> close it, delete the directory, and have the list forget it
  *   on a removed host       -> any host has the list forget it
+ *   not in a current list   -> close it, and see leftovers.ts
  */
 import { BalsaError, messageOf } from '@balsa/util/internal'
 import { asMemberId, type MemberId } from '../base/types.js'
+import { hasRule } from '../base/version-rules.js'
 import { drawId } from '../member/draw-id.js'
 import type { Timer } from '../ports/clock.js'
 import type { CallOptions } from '../replica/calls/calls.js'
-import type { Replica } from '../replica/replica.js'
+import type { Replica, ReplicaStatus } from '../replica/replica.js'
 import { TICKS } from '../replica/scheduling/driver-timers.js'
+import { DECLARED_VERSION } from '../replica/versions/machine-version.js'
 import { isShortage } from '../space/disk-space.js'
 import {
   encodeJson,
+  FACTS_VERSION,
   type HostedMember,
   lastOf,
   type ListCommand,
@@ -26,17 +31,28 @@ import {
   type ListResult,
   type Succession,
 } from './group-list.js'
+import { clearLeftover } from './leftovers.js'
 import { LocalMember, type SharedParts } from './local-member.js'
-import { createFiles, removeFiles } from './member-files.js'
+import { MajorityLog } from './majority-log.js'
+import { createFiles, findMembers, removeFiles } from './member-files.js'
 import { nextStep } from './moves.js'
 import type { HostPorts, OpenedMember } from './ports.js'
 import { FileChecks, SharedTicks } from './shared-timers.js'
 
 const POLL_MS = 100
 const RETRY_MS = 1000
+/** How often a host looks at what the list does not show: the groups' majorities, and the versions of the other hosts. */
+const CHECK_MS = 5000
+/** The subject of the steps that concern no member. */
+const HOST = 0 as MemberId
 /** Opening takes memory that the process then keeps. A member that waits, as for a repair, counts only for `RETRY_MS`. */
 const MAX_OPENING = 32
 const STEP: CallOptions = { timeoutMs: 5000 }
+
+export function unlessRefused(result: ListResult): ListResult {
+  if (result.refusal !== undefined) throw new BalsaError(result.refusal.code, result.refusal.message, result.refusal)
+  return result
+}
 
 export class Reconciler<Opened extends OpenedMember> {
   readonly members: Map<MemberId, LocalMember<Opened>> = new Map()
@@ -51,6 +67,9 @@ export class Reconciler<Opened extends OpenedMember> {
   readonly #steps = new Set<string>()
   readonly #fileWork = new Set<Promise<unknown>>()
   readonly #timers = new Set<Timer>()
+  /** The lowest `machineVersion` of this process's state machines. Undefined until it has created one. */
+  #machineVersion: number | undefined
+  #hasSwept = false
   #opening = 0
   #isPassDue = false
   #isPolling = false
@@ -66,12 +85,19 @@ export class Reconciler<Opened extends OpenedMember> {
         .status()
         .configuration.members.findLast(({ name }) => name === host)?.address ?? ''
     this.#shared = {
-      settings: { [TICKS]: new SharedTicks(clock, heartbeatIntervalMs, random.next()), addressOf: ({ name }) => addressOf(name) },
+      settings: {
+        [TICKS]: new SharedTicks(clock, heartbeatIntervalMs, random.next()),
+        [DECLARED_VERSION]: ({ name }) => ports.list.declarations.get(name)?.machineVersion,
+        addressOf: ({ name }) => addressOf(name),
+      },
+      mayNameBackups: () => this.#hasFacts,
       fileChecks: new FileChecks(clock),
       onChange: this.schedule,
+      onMachine: (version) => (this.#machineVersion = Math.min(version, this.#machineVersion ?? version)),
     }
     ports.list.onChange = this.schedule
     this.schedule()
+    void this.#checkRegularly()
   }
 
   readonly schedule = (): void => {
@@ -86,8 +112,7 @@ export class Reconciler<Opened extends OpenedMember> {
   /** Changes the list. Throws the list's refusal, or the errors of `propose`. */
   async record(command: ListCommand, call: CallOptions = STEP): Promise<ListResult> {
     const { result } = await this.#ports.listReplica().propose(encodeJson(command), call)
-    if (result.refusal !== undefined) throw new BalsaError(result.refusal.code, result.refusal.message, result.refusal)
-    return result
+    return unlessRefused(result)
   }
 
   hostNames(): string[] {
@@ -97,6 +122,15 @@ export class Reconciler<Opened extends OpenedMember> {
 
   newMember(host: string): HostedMember {
     return { id: asMemberId(drawId(this.#ports.random)), host, incarnation: 0 }
+  }
+
+  /** Opens a staged member, so that its state machine reads the state. It keeps running if the list then records the group. */
+  async openStaged(group: ListedGroup, member: HostedMember): Promise<BalsaError | null> {
+    if (this.#isClosed) throw new BalsaError('STOPPED', 'this host has stopped')
+    const local = this.#open(group, member)
+    await local.started
+    if (local.state !== 'running') await local.ended
+    return local.error
   }
 
   /** Makes `close` wait for work that changes files, because the host's lock is released next. */
@@ -118,7 +152,7 @@ export class Reconciler<Opened extends OpenedMember> {
     const { list, name } = this.#ports
     for (const group of list.groups.values()) {
       for (const succession of group.votes) {
-        for (const member of succession) if (member.host === name) this.#keep(group, member, member === lastOf(succession))
+        for (const member of succession) if (member.host === name) this.#keep(group, member, succession)
         if (succession.length > 1) this.#advanceMove(group, succession)
       }
     }
@@ -127,7 +161,53 @@ export class Reconciler<Opened extends OpenedMember> {
     for (const { id, host } of list.retired.values())
       if (host === name && !this.#steps.has(`create ${id}`)) this.#step('delete', id, () => this.#delete(id))
     this.#forgetRemovedHosts()
+    if (!this.#hasSwept) this.#step('sweep', HOST, () => this.#sweep())
+    if (this.#mayRecordFacts) this.#recordFacts()
     this.#afterPass()
+  }
+
+  async #checkRegularly(): Promise<void> {
+    const log = new MajorityLog(this.#ports.logger)
+    for (;;) {
+      await this.#pause(CHECK_MS)
+      const lacking = [...this.members].filter(([id, { missingHosts }]) => missingHosts.length > 0 && !this.staging.has(id))
+      log.check(new Set(lacking.map(([, { group }]) => group)))
+      this.schedule()
+    }
+  }
+
+  /** Whether the list has reached the version of the rule `hostFacts`. */
+  get #hasFacts(): boolean {
+    return (this.#ports.listReplica().status().machineVersion ?? 1) >= FACTS_VERSION
+  }
+
+  /** The first such command raises the list's version. It is sent only once that can succeed, because later commands wait behind it. */
+  get #mayRecordFacts(): boolean {
+    return this.#hasFacts || hasRule(this.#ports.listReplica().supportedClusterVersion() ?? 0, 'hostFacts')
+  }
+
+  #recordFacts(): void {
+    const { list, name: host, maxGroups } = this.#ports
+    const recorded = list.declarations.get(host)
+    const machineVersion = this.#machineVersion ?? recorded?.machineVersion ?? 1
+    const isDeclared = recorded?.maxGroups === maxGroups && recorded.machineVersion === machineVersion
+    if (!isDeclared && list.leaving([this.#ports.link.identity.memberId]) === undefined)
+      this.#step(`declare ${machineVersion}`, HOST, () =>
+        this.record({ type: 'declare', declaration: { host, maxGroups, machineVersion } }),
+      )
+    if (!this.#steps.has(`spread ${HOST}`) && list.findUneven() !== undefined)
+      this.#step('spread', HOST, () => this.record({ type: 'spread' }))
+  }
+
+  /** Each directory was recorded before it was made. So a list that catches up after they were found lacks only those that have ended. */
+  async #sweep(): Promise<void> {
+    const found = await findMembers(this.#ports)
+    await this.#ports.listReplica().waitFor('caught-up', STEP)
+    for (const id of new Set([...found, ...this.members.keys()]).difference(this.#ports.list.memberIds())) {
+      await this.#end(id)
+      await this.withFiles(() => clearLeftover(this.#ports, id))
+    }
+    this.#hasSwept = true
   }
 
   #forgetRemovedHosts(): void {
@@ -144,7 +224,7 @@ export class Reconciler<Opened extends OpenedMember> {
     }
   }
 
-  #keep(group: ListedGroup, member: HostedMember, isLast: boolean): void {
+  #keep(group: ListedGroup, member: HostedMember, succession: Succession): void {
     const { id, host } = member
     const local = this.members.get(id)
     if (local === undefined) {
@@ -157,11 +237,25 @@ export class Reconciler<Opened extends OpenedMember> {
     if (local.state !== 'stopped') return
     // Another group may free what this one lacked.
     if (isShortage(local.error)) this.#step('reopen', id, () => this.#pause(RETRY_MS).then(() => this.members.delete(id)))
-    if (local.isLost && isLast && this.#ports.replaceLostDisk)
+    else if (member !== lastOf(succession) || local.error === null) return
+    else if (this.#isReplaced(member))
       this.#step('replace', id, () => this.record({ type: 'replace', name: group.name, from: id, member: this.newMember(host) }))
+    else if (succession.length > 1) this.#failMove(group, succession, local.error)
   }
 
-  #open(group: ListedGroup, member: HostedMember): void {
+  /** Whether this host asks for a successor of the member by itself. */
+  #isReplaced(member: HostedMember | undefined): boolean {
+    return this.#ports.replaceLostDisk && member !== undefined && this.members.get(member.id)?.isLost === true
+  }
+
+  #failMove({ name, failures = [] }: ListedGroup, succession: Succession, { code, message }: BalsaError): void {
+    const { id, host } = lastOf(succession)
+    // Reverting to a lost member would only begin the same move again.
+    if (this.#isReplaced(succession[0]) || failures.some((failure) => failure.id === id) || !this.#mayRecordFacts) return
+    this.#step('fail', id, () => this.record({ type: 'fail', name, failure: { id, host, code, message } }))
+  }
+
+  #open(group: ListedGroup, member: HostedMember): LocalMember<Opened> {
     const local = new LocalMember(this.#ports, this.#shared, group, member)
     this.members.set(member.id, local)
     this.#opening++
@@ -169,6 +263,7 @@ export class Reconciler<Opened extends OpenedMember> {
       this.#opening--
       this.schedule()
     })
+    return local
   }
 
   async #create(group: ListedGroup, member: HostedMember): Promise<void> {
@@ -179,9 +274,13 @@ export class Reconciler<Opened extends OpenedMember> {
     await this.record({ type: 'claim', member: { ...member, incarnation } })
   }
 
-  async #delete(id: MemberId): Promise<void> {
+  async #end(id: MemberId): Promise<void> {
     await this.members.get(id)?.close({ timeoutMs: 0 })
     this.members.delete(id)
+  }
+
+  async #delete(id: MemberId): Promise<void> {
+    await this.#end(id)
     await this.withFiles(() => removeFiles(this.#ports, id))
     await this.record({ type: 'forget', id })
   }
@@ -191,15 +290,22 @@ export class Reconciler<Opened extends OpenedMember> {
     if (replicas.length > 0) this.#poll()
     const leader = replicas.find((replica) => replica.role === 'leader' && replica.status().state === 'running')
     if (leader === undefined) return
-    const { configuration, lastIndex, term } = leader.status()
-    const step = nextStep(succession, configuration)
+    const status = leader.status()
+    const { name, failures = [] } = group
     const { id } = lastOf(succession)
-    if (step === 'settle') this.#step('move', id, () => this.#settle(leader, { lastIndex, term }, { type: 'settle', name: group.name, id }))
-    else if (step !== 'wait') this.#step('move', id, () => leader.changeMembership([step], STEP))
+    const isWorking = (member: MemberId): boolean =>
+      member === leader.id ||
+      (leader.peerVersion(member) !== null && status.peers.some((peer) => peer.id === member && peer.state === 'replicate'))
+    const hasFailed = failures.some((failure) => failure.id === id)
+    const step = nextStep(succession, { configuration: status.configuration, hasFailed, isWorking })
+    if (step === 'wait') return
+    if (step === 'settle') this.#step('move', id, () => this.#recordOnceCommitted(leader, status, { type: 'settle', name, id }))
+    else if ('kept' in step) this.#step('move', id, () => this.#recordOnceCommitted(leader, status, { type: 'revert', name, id, ...step }))
+    else this.#step('move', id, () => leader.changeMembership(step, STEP))
   }
 
   /** A leader never drops its own entries, so in the same term the commit index proves that the configuration is committed. */
-  async #settle(leader: Replica, seen: { readonly lastIndex: number; readonly term: number }, command: ListCommand): Promise<void> {
+  async #recordOnceCommitted(leader: Replica, seen: ReplicaStatus, command: ListCommand): Promise<void> {
     for (let status = leader.status(); status.state === 'running' && status.term === seen.term; status = leader.status()) {
       if (status.commitIndex >= seen.lastIndex) {
         await this.record(command)

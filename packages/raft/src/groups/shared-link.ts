@@ -2,7 +2,8 @@
  * Carries all groups of a host on the transport of its member in the list of groups. That transport authenticates the hosts, and refuses
  * one that was removed, has lost its disk or runs on a copy. So those checks cover every group.
  */
-import type { MemberId } from '../base/types.js'
+import { invariant } from '@balsa/util/internal'
+import type { Identity, MemberId } from '../base/types.js'
 import type { MemberNetwork, PeerTransport } from '../member/options.js'
 import type { Clock } from '../ports/clock.js'
 import type { Lane, Transport, TransportHandlers } from '../ports/transport.js'
@@ -25,7 +26,7 @@ export class SharedLink implements HostLink {
   /** The hosts that have sent something since they last went down. */
   readonly #heard = new Set<MemberId>()
   #hosts = new Map<string, MemberId>()
-  #own: MemberId | null = null
+  #own: Identity | null = null
   #ownVersion = PEER_PROTOCOL.max
   /** Null while the list of groups reopens for a repair. */
   #transport: Transport | null = null
@@ -35,13 +36,19 @@ export class SharedLink implements HostLink {
     this.#clock = clock
   }
 
+  /** The identity of this host's member of the list of groups. */
+  get identity(): Identity {
+    invariant(this.#own !== null, "the list's member has opened")
+    return this.#own
+  }
+
   get isOpen(): boolean {
     return this.#transport !== null
   }
 
   /** Returns the network for the member of the list of groups. Each transport that it creates also carries the groups. */
   share(network: MemberNetwork): MemberNetwork {
-    return { ...network, createTransport: (parts) => this.#share(network.createTransport(parts), parts.identity.memberId) }
+    return { ...network, createTransport: (parts) => this.#share(network.createTransport(parts), parts.identity) }
   }
 
   /** The network for the members of groups. They are never probed: the list of groups says who they are. */
@@ -51,7 +58,7 @@ export class SharedLink implements HostLink {
     probe: () => Promise.resolve({ type: 'unreachable', reason: 'a member of a group has no port' }),
   }
 
-  #share(inner: PeerTransport, own: MemberId): PeerTransport {
+  #share(inner: PeerTransport, own: Identity): PeerTransport {
     this.#own = own
     return {
       start: async (handlers) => {
@@ -121,7 +128,7 @@ export class SharedLink implements HostLink {
 
   /** A member that is replaced on its own host talks to its successor there. */
   #transmit(host: MemberId, lane: Lane, bytes: Uint8Array): void {
-    if (host === this.#own) this.#clock.defer(() => this.#receive(host, bytes))
+    if (host === this.#own?.memberId) this.#clock.defer(() => this.#receive(host, bytes))
     else this.#transport?.send(host, lane, bytes)
   }
 
@@ -131,7 +138,7 @@ export class SharedLink implements HostLink {
 
   versionOf(host: MemberId): number | null {
     if (this.#transport === null) return null
-    return host === this.#own ? this.#ownVersion : assumedVersion(this.#transport, host)
+    return host === this.#own?.memberId ? this.#ownVersion : assumedVersion(this.#transport, host)
   }
 
   send(host: MemberId, lane: Lane, parcel: Parcel): void {

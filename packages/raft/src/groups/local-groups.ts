@@ -1,0 +1,106 @@
+/** What this host has of each group: the member that serves it here, and that member's state. */
+import { BalsaError } from '@balsa/util/internal'
+import { formatId } from '../base/types.js'
+import { type HostedMember, hostsOf, lastOf, type ListedGroup } from './group-list.js'
+import type { LocalMember } from './local-member.js'
+import { NO_MAJORITY_HINT } from './majority-log.js'
+import type { HostPorts, OpenedMember } from './ports.js'
+import type { Reconciler } from './reconciler.js'
+
+/** A group, as one host sees it. */
+export interface GroupInfo {
+  /** The name that the group was created with. */
+  readonly name: string
+  /** In hexadecimal. A group that is restored, or created again, gets a new one. */
+  readonly id: string
+  /** The hosts that it lives on once its moves have ended, in the order in which they are preferred as its leader. */
+  readonly hosts: readonly string[]
+  /** The moves that have not ended yet. */
+  readonly moves: readonly { readonly from: string; readonly to: string }[]
+  /**
+   * The state of this host's member, or `elsewhere` if it has none. A new member is `opening` until it has copied the group. With
+   * `no-majority`, the member runs, but reaches too few of the others to elect a leader.
+   */
+  readonly state: 'opening' | 'running' | 'no-majority' | 'closed' | 'failed' | 'elsewhere'
+  /** The host that leads, if this host's member knows it. */
+  readonly leader: string | null
+  /** Why this host's member has failed, also if a move is replacing it, or whom it needs for a majority. */
+  readonly error: BalsaError | null
+}
+
+export const quoted = (name: string): string => `the group ${JSON.stringify(name)}`
+export const whereIs = (group: ListedGroup): string => `It lives on ${hostsOf(group).join(', ')}.`
+
+export class LocalGroups<Opened extends OpenedMember> {
+  readonly #ports: HostPorts<Opened>
+  readonly #reconciler: Reconciler<Opened>
+
+  constructor(ports: HostPorts<Opened>, reconciler: Reconciler<Opened>) {
+    this.#ports = ports
+    this.#reconciler = reconciler
+  }
+
+  /** This host's members of a group, the oldest first. Leaves out one that has stopped and is being replaced. */
+  ownIn(group: ListedGroup | undefined): HostedMember[] {
+    const isOver = ({ id }: HostedMember): boolean => this.#reconciler.members.get(id)?.state === 'stopped'
+    const current = group?.votes.flatMap((members) => members.filter((member) => member === lastOf(members) || !isOver(member))) ?? []
+    return current.filter(({ host }) => host === this.#ports.name)
+  }
+
+  localOf(group: ListedGroup): LocalMember<Opened> | undefined {
+    const [own] = this.ownIn(group)
+    return own && this.#reconciler.members.get(own.id)
+  }
+
+  describe(group: ListedGroup): GroupInfo {
+    const local = this.localOf(group)
+    const { state, error } = this.#stateOf(group)
+    const missing = local?.missingHosts ?? []
+    const message = `${quoted(group.name)} has no majority: its members on ${missing.join(', ')} do not run, or cannot be reached`
+    const noMajority = missing.length === 0 ? null : new BalsaError('NO_LEADER', message, { hint: NO_MAJORITY_HINT })
+    const leaderId = local?.state === 'running' ? local.replica?.leaderId : null
+    return {
+      name: group.name,
+      id: formatId(group.id),
+      hosts: hostsOf(group),
+      moves: group.votes.flatMap((members) => (members.length > 1 ? { from: members[0]?.host ?? '', to: lastOf(members).host } : [])),
+      state: noMajority === null ? state : 'no-majority',
+      leader: group.votes.flat().find(({ id }) => id === leaderId)?.host ?? null,
+      error: error ?? this.#errorBeforeMove(group) ?? noMajority,
+    }
+  }
+
+  /** Returns undefined while the member opens or copies the group. Opens it again if the application has closed it. */
+  find(group: ListedGroup): Opened | undefined {
+    const local = this.localOf(group)
+    if (local?.state === 'running' && local.replica?.status().state === 'running' && local.hasState) return local.opened ?? undefined
+    const { state, error } = this.#stateOf(group)
+    const [name, own] = [quoted(group.name), this.#ports.name]
+    if (state === 'elsewhere') throw new BalsaError('GROUP_ELSEWHERE', `${name} has no member on ${own}`, { hint: whereIs(group) })
+    if (error !== null)
+      throw new BalsaError('STOPPED', `${name} has stopped on ${own}: ${error.message}`, { cause: error, hint: error.hint })
+    if (state !== 'closed') return undefined
+    for (const { id } of this.ownIn(group)) if (this.#reconciler.members.get(id) === local) this.#reconciler.members.delete(id)
+    this.#reconciler.schedule()
+    return undefined
+  }
+
+  #stateOf(group: ListedGroup): Pick<GroupInfo, 'state' | 'error'> {
+    const [own] = this.ownIn(group)
+    if (own === undefined) return { state: 'elsewhere', error: null }
+    const local = this.#reconciler.members.get(own.id)
+    if (local?.isLost === true && this.#ports.replaceLostDisk) return { state: 'opening', error: null }
+    const error = (local === undefined ? this.#reconciler.obstacles.get(own.id) : local.error) ?? null
+    if (error !== null) return { state: 'failed', error }
+    if (local?.state === 'stopped') return { state: 'closed', error }
+    return { state: local?.state === 'running' && local.hasState ? 'running' : 'opening', error }
+  }
+
+  /** Why a member that is being replaced has failed. The move may still need its vote. */
+  #errorBeforeMove({ votes }: ListedGroup): BalsaError | null {
+    const leaving = votes.flatMap((members) => members.slice(0, -1)).map(({ id }) => this.#reconciler.members.get(id))
+    return (
+      leaving.find((local) => local?.isLost === false && local.error?.family === 'fatal' && local.error.code !== 'REMOVED')?.error ?? null
+    )
+  }
+}
