@@ -6,7 +6,7 @@ import { drawId, refoundStore } from '@balsa/raft/internal'
 import { shellWord } from '@balsa/util/internal'
 import { formatId } from '@balsa/server'
 import { escapeControl } from '@balsa/server/internal'
-import { EXIT, type ExitCode, firstLine, type Io } from '../io.js'
+import { EXIT, type ExitCode, type Io } from '../io.js'
 import { insecureWarning, startCommand } from '../membership.js'
 import { commonOptions } from '../options.js'
 import { json, table } from '../output.js'
@@ -14,12 +14,14 @@ import { nameOf, planRecovery, type RecoveryPlan, roleOf, type Survivor } from '
 import { findSurvivors } from '../recovery-survivors.js'
 import { UsageError } from '../text.js'
 import { bumpCommands, describeBump } from '../revision-bump.js'
+import { confirm } from './recover-confirm.js'
 import type { RecoverFlags } from './recover-flags.js'
+import { areHosts, recoverHostDirectories } from './recover-hosts.js'
 import { recoverRollback } from './recover-rollback.js'
 
 const fileSystem = new NodeFileSystem()
 
-/** Turns one survivor's data directory into a new single-member cluster, offline. */
+/** Turns one survivor's data directory into a new single-member cluster, offline. Hosts all stay: see recover-hosts.ts. */
 export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
   const directories = flags.dataDir ?? []
@@ -32,6 +34,7 @@ export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
   try {
     for (const directory of directories) locks.push(await open(directory))
     if (flags.acceptRollback === true) return await recoverRollback(directories, flags, io)
+    if (await areHosts(directories)) return await recoverHostDirectories(directories, flags, io)
     const { survivors, damaged } = await findSurvivors(directories, flags.force === true)
     for (const { directory, reason } of damaged) io.err(`${escapeControl(`Leaving out ${directory}, which is damaged: ${reason}`)}\n`)
     if (survivors.some(({ survey }) => survey.identity.repair?.stage === 'lost'))
@@ -39,7 +42,7 @@ export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
     const plan = planRecovery(survivors, flags.force === true)
     const commands = bumpCommands(flags, plan.kept.directory)
     if (output !== 'json') await io.out(explain(plan, survivors) + describeBump(flags, plan.kept.directory))
-    const confirmed = flags.dryRun !== true && (await confirm(plan, flags, output === 'json', io))
+    const confirmed = flags.dryRun !== true && (await confirm(plan.clusterId, flags, output === 'json', io))
     const identity = confirmed ? await make(plan, locks[directories.indexOf(plan.kept.directory)]?.path ?? '', commands) : null
     if (output === 'json') await io.out(json({ ...report(plan, survivors, identity), damaged }))
     else if (identity !== null) await io.out(done(plan, identity))
@@ -98,20 +101,6 @@ Keep ${escapeControl(kept.directory)} (${name}): ${plan.reason}.
 May be lost: ${plan.loss} Writes with an unknown outcome may take effect.
 What will happen: ${escapeControl(kept.directory)} becomes a new cluster with a new id and ${name} as its only member. ${others.length === 0 ? '' : `${others.join(', ')} can join it only as new members with new directories. `}This cannot be undone, so copy the directory first.
 `
-}
-
-async function confirm(plan: RecoveryPlan, { yes }: RecoverFlags, isJson: boolean, io: Io): Promise<boolean> {
-  const wanted = formatId(plan.clusterId)
-  if (yes !== undefined) {
-    if (yes === wanted) return true
-    throw new UsageError(`--yes must be the id of the old cluster, ${wanted}; nothing was changed`)
-  }
-  if (isJson) return false
-  io.err(`Type ${wanted} to go on: `)
-  const typed = await firstLine(io)
-  if (typed?.trim() === wanted) return true
-  io.err(`${typed === null ? '\n' : ''}Not confirmed: nothing was changed.\n`)
-  return false
 }
 
 async function make(plan: RecoveryPlan, path: string, commands: readonly Uint8Array[]): Promise<Identity> {

@@ -1,6 +1,7 @@
 /** The errors with which a cluster refuses a member. No hint advises deleting a directory: it may hold the only copy of a write. */
 import { BalsaError, DAMAGE_HINT } from '@balsa/util/internal'
 import { formatId, type MemberId } from '../base/types.js'
+import { isDamage } from '../repair/files.js'
 import type { StateKind } from './directory-kind.js'
 
 export interface Subject {
@@ -17,13 +18,20 @@ export interface Obstacle {
 }
 
 function replaceCall({ kind, name }: Pick<Subject, 'kind' | 'name'>): string {
+  if (kind === 'host') return 'set replaceLostDisk'
   const call = `replaceMember(${JSON.stringify(name)}) on another instance`
   return kind === 'store' ? `balsactl member replace ${name} (with openStore: ${call})` : call
 }
 
+/** What a host does about a list of groups that is missing or damaged. */
+export const recoverHostsAdvice = (directory: string): string =>
+  `Keep ${directory}: it holds the groups. If a majority of the hosts runs, start this one with replaceLostDisk and an empty directory. ` +
+  'Otherwise stop all hosts, and run balsactl recover with a --data-dir for each, which rebuilds the list.'
+
 /** Replaces the usual advice for damaged data, whose `balsactl` commands work only for a store. Returns the same error. */
 export function withDamageAdvice<Thrown>(subject: Omit<Subject, 'id'>, error: Thrown): Thrown {
   if (subject.kind === 'store' || !(error instanceof BalsaError) || error.hint === undefined) return error
+  if (subject.kind === 'host' && isDamage(error)) return Object.assign(error, { hint: recoverHostsAdvice(subject.directory) })
   const advice =
     `Move ${subject.directory}${subject.kind === 'replica' ? ' and any files of the state machine' : ''} away, and keep the data. ` +
     `Then start the member with replaceLostDisk, or after ${replaceCall(subject)}. If there is no other member, restore a backup. ` +
@@ -34,7 +42,8 @@ export function withDamageAdvice<Thrown>(subject: Omit<Subject, 'id'>, error: Th
 }
 
 export function removed({ kind, name, id }: Subject, cause?: BalsaError): BalsaError {
-  const add = kind === 'store' ? 'balsactl member add (with openStore: addMember)' : 'addMember on another instance'
+  const call = kind === 'host' ? 'addHost on another host' : 'addMember on another instance'
+  const add = kind === 'store' ? 'balsactl member add (with openStore: addMember)' : call
   const hint =
     `To use this machine again: ${add}, then start it on a new data directory. ` +
     'If replaceLostDisk has replaced it, as after a start without its volume, a new data directory is enough.'

@@ -265,7 +265,8 @@ function asUnlisted(plan: StartPlan, peer: Running): Decision {
     return { outcome: new BalsaError('CONFIG', reason, { hint }), afterMs: SETTLE_MS, reason }
   }
   const reason = `${cluster} has no member ${name} yet, only ${listed}`
-  const step = `call addMember('${name}', '${addresses[0]}') there, or run balsactl member add`
+  const values = `('${name}', '${addresses[0]}')`
+  const step = plan.kind === 'host' ? `call addHost${values} there` : `call addMember${values} there, or run balsactl member add`
   const waiting = `${reason}; unless it is growing from a single node, ${step}`
   if (joins) return { outcome: { ...initial, clusterId, members: [] }, afterMs: aloneAfterMs, reason: waiting }
   const hint = 'Add this member to that cluster first (addMember, or balsactl member add), or correct the member list.'

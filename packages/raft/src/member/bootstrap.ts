@@ -26,7 +26,7 @@ import {
 import { describePeer, type PeerState } from './cluster-view.js'
 import { requireKind } from './directory-kind.js'
 import type { Discovery, ListedPeer, MemberLogger } from './options.js'
-import { refuseForeignData } from './ownership.js'
+import { refuseForeignData, refuseUnlistedGroups } from './ownership.js'
 import { awaitDecision } from './probe-loop.js'
 import { forgetRivals, hasLeftRival, recordedRivals, rivalError } from './rival-record.js'
 
@@ -65,7 +65,9 @@ export async function findStartingPoint(options: BootstrapOptions): Promise<Star
     await stopAnnouncing?.()
   }
   await refuseForeignData(options)
-  return peers.length === 0 && !options.joins ? initial : discover(options)
+  const point = peers.length === 0 && !options.joins ? initial : await discover(options)
+  if (options.kind === 'host' && point.members.length > 0) await refuseUnlistedGroups(options)
+  return point
 }
 
 /** Returns the starting point for an existing data directory, or null if the directory has no identity file. */

@@ -6,9 +6,10 @@ import { type StoreOptions, surveyStore } from '../log/survey.js'
 import { isDiskFull } from '../space/disk-space.js'
 import { isDamage } from '../repair/files.js'
 import type { Configuration } from '../base/types.js'
+import { recoverHostsAdvice } from './advice.js'
 import { withAnnouncedAddress } from './announced-address.js'
 import { describePeer } from './cluster-view.js'
-import { LABEL_NAME, requireKind, writeLabel } from './directory-kind.js'
+import { GROUPS_NAME, LABEL_NAME, requireKind, writeLabel } from './directory-kind.js'
 import type { MemberPorts } from './options.js'
 import { refuseRivals } from './rival-watch.js'
 
@@ -26,6 +27,15 @@ export async function refuseForeignData({ fileSystem, directory }: StoreOptions)
     })
   throw new BalsaError('DATA_DIRECTORY', `${directory} holds an incomplete restore`, {
     hint: 'Run balsactl snapshot restore again, or use another directory.',
+  })
+}
+
+/** Refuses to begin a new list of groups beside the groups of a lost one. The application would create its tenants again, empty. */
+export async function refuseUnlistedGroups({ fileSystem, directory }: StoreOptions): Promise<void> {
+  const groups = `${directory}/${GROUPS_NAME}`
+  if (!(await fileSystem.exists(groups)) || (await fileSystem.list(groups)).length === 0) return
+  throw new BalsaError('DATA_DIRECTORY', `${directory} holds groups, but its list of groups is missing`, {
+    hint: recoverHostsAdvice(directory),
   })
 }
 
