@@ -33,4 +33,26 @@ export const groups = [
     patches: [['raft/groups/moves', "voters.includes(target.id) ? 'settle' : 'wait'", "'wait'"]],
     swarm: ['groups'],
   },
+  {
+    key: 'MG6',
+    title: 'a learner is promoted while its state machine is still restoring',
+    patches: [['raft/core/change', ' && leadership.progress.get(id)?.isStateBehind !== true', '']],
+    swarm: ['groups'],
+    tests: ['packages/raft/src/groups'],
+  },
+  {
+    key: 'MG7',
+    title: 'a new group is placed on a host that was added, but has not joined',
+    patches: [['raft/groups/group-host', 'voters.includes(id) ? name : []', 'name']],
+    swarm: ['groups'],
+    tests: ['packages/raft/src/groups'],
+  },
+  {
+    key: 'MG8',
+    title: 'a recovery looks at the copies of only one surviving host',
+    patches: [
+      ['raft/groups/recovery-plan', 'survivors.flatMap((host) => host.copies', 'survivors.slice(0, 1).flatMap((host) => host.copies'],
+    ],
+    swarm: ['groups'],
+  },
 ]

@@ -117,6 +117,11 @@ export class SimDisk extends MemoryVolume<SimFile> {
     return [...this.directories.keys()].filter((path) => path.startsWith(prefix))
   }
 
+  /** The names of the directories in one directory. */
+  foldersIn(path: string): string[] {
+    return [...new Set(this.directoriesIn(`${path}/`).map((each) => each.slice(path.length).split('/')[1] ?? ''))].sort()
+  }
+
   /** Durably deletes a directory with all that it holds. */
   dropDirectory(root: string): void {
     for (const path of [root, ...this.directoriesIn(`${root}/`)]) this.directories.delete(path)

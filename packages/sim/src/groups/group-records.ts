@@ -69,6 +69,11 @@ export class GroupRecords {
   readonly byId = new Map<number, GroupRecord>()
   /** The states that were given to `restore`, by their last number. */
   readonly backups = new Map<number, readonly number[]>()
+  /** The share of new members whose state machines fail in `restore`. */
+  restoreFailureRate = 0
+  /** For each member that has opened: whether its machine is to fail in `restore`. False once it has held a state. */
+  readonly failsInRestore = new Map<number, boolean>()
+  readonly failedInRestore = new Set<number>()
   #numbers = 0
 
   constructor(world: World) {
@@ -96,10 +101,12 @@ export class GroupRecords {
 export class ListMachine implements StateMachine<number, unknown, number> {
   readonly #record: GroupRecord
   readonly #failsAt: number
+  readonly #beforeState: (isRestored: boolean) => Promise<void> | null
   #state: number[] = []
 
-  /** `apply` throws once the list has `failsAt` commands. */
-  constructor(record: GroupRecord, failsAt: number) {
+  /** `apply` throws once the list has `failsAt` commands. `beforeState` is told of each command or state, and may fail a restore. */
+  constructor(record: GroupRecord, failsAt: number, beforeState: (isRestored: boolean) => Promise<void> | null) {
+    this.#beforeState = beforeState
     this.#record = record
     this.#failsAt = failsAt
   }
@@ -107,6 +114,7 @@ export class ListMachine implements StateMachine<number, unknown, number> {
   apply(batch: readonly AppliedCommand[]): number[] {
     return batch.map(({ command }) => {
       if (this.#state.length >= this.#failsAt) throw new Error('a bug in the state machine')
+      void this.#beforeState(false)
       const [number = 0] = decodeNumbers(new TextDecoder().decode(command))
       this.#record.onApplied(this.#state.length, number)
       return this.#state.push(number)
@@ -124,6 +132,7 @@ export class ListMachine implements StateMachine<number, unknown, number> {
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     let text = ''
     for await (const chunk of chunks) text += new TextDecoder().decode(chunk)
+    if (text !== '') await this.#beforeState(true)
     this.#state = decodeNumbers(text)
     this.#record.onRestored(this.#state)
   }

@@ -115,9 +115,9 @@ export class GroupUsers {
     if (to !== from && group?.hosts.includes(to) === true) this.#world.coverage.hit('group moved onto one of its hosts')
   }
 
-  async create(host: SimHost, name: string, hosts: readonly string[], timeoutMs: number): Promise<void> {
+  async create(host: SimHost, name: string, hosts: readonly string[] | undefined, timeoutMs: number): Promise<void> {
     const isReused = [...this.#records.byId.values()].some((record) => record.name === name)
-    host.trace('create', `${name} on ${hosts.join()}`)
+    host.trace('create', `${name} on ${hosts?.join() ?? 'the default hosts'}`)
     await host.call(timeoutMs, (groups, limit) => groups.create(name, { ...limit, hosts }))
     this.#world.coverage.hit(isReused ? 'group created again' : 'group created')
   }

@@ -5,7 +5,17 @@ import { runSeed } from '../swarm/run-seed.js'
 const LAST_SEED = 16
 
 it('hosts keep their groups through faults, moves, restores, deletions and changes of the hosts', async () => {
-  const missing = new Set(['group created again', 'group moved', 'group restored', 'host removed', 'host lost its disk'])
+  const missing = new Set([
+    'group created again',
+    'group moved',
+    'group restored',
+    'host removed',
+    'host lost its disk',
+    'machine failed in restore',
+    'host never started',
+    'host returned with an old directory',
+    'group forced anew',
+  ])
   for (let seed = 1; seed <= LAST_SEED && missing.size > 0; seed++) {
     const { violation, coverage } = await runSeed(seed, { profile: 'groups', globals: globalThis })
     expect(violation, `replay: npm run sim -- --profile groups --replay ${seed}`).toBeNull()

@@ -1,8 +1,12 @@
 /**
  * Three to five hosts run a few groups under the drawn faults, while operators create, delete, move and restore them. A run may also add a
- * host, and remove one or lose its disk. Besides Raft's invariants for the list of groups, it checks:
+ * host, which may never start, and remove one or lose its disk. New members' machines may fail in `restore`. At the end, a host may return
+ * with an old directory, or most hosts may be lost (host-disasters.ts). Besides Raft's invariants for the list of groups, it checks:
  *
  *  - `group-keeps-writes` and `deleted-group-stays-gone`, at each command and response (group-records.ts).
+ *  - `votes-only-with-state`: a member whose machine has yet to restore the state has no vote (sim-host.ts).
+ *  - `placed-on-joined-hosts`: a group that is created without `hosts` has no member on a host that has never started.
+ *  - `recovery-keeps-groups`: a recovery brings back each group that has a member on a survivor, and names the others.
  *  - `groups-heal`: after the faults, every operation ends and every group serves on each of its hosts, beside a group that has failed.
  *  - `no-directory-left`: each host then has the directories of its members, and no others.
  *  - `leaders-spread`: each group is then led by its first host, and as many new groups as there are hosts get different leaders.
@@ -22,6 +26,7 @@ import { outcomeWithin, sleep } from '../world/waiting.js'
 import { memberOf, type Settle, World } from '../world/world.js'
 import { GroupRecords } from './group-records.js'
 import { GroupUsers, runningHosts } from './group-users.js'
+import { keepOldDirectory, loseMostHosts } from './host-disasters.js'
 import { FAILING, SimHost } from './sim-host.js'
 
 const HEAL_MS = 120_000
@@ -85,19 +90,46 @@ export class GroupsRun {
     const work = Promise.all([users.run(), this.#changeHosts()])
     work.catch((error: unknown) => world.fail(error))
     this.#nemesis.start()
+    this.#records.restoreFailureRate = this.#random.pick([0, 0.3, 0.6])
     users.onOperation = (hosts) => this.#disturb(hosts)
     await world.run(world.nowMs + this.#plan.chaosMs)
     users.stop()
     users.onOperation = () => undefined
     this.#nemesis.heal()
+    this.#records.restoreFailureRate = 0
     await this.#finish('the calls of clients and operators', work)
     await this.#finish('serving', this.#serveAll())
     await this.#checkSettled()
+    const ending = this.#random.pick(['usual', 'old directory', 'most hosts lost'] as const)
+    if (ending === 'most hosts lost') return this.#finish('the recovery', this.#recover())
+    const host = this.#random.pick(world.members.filter(({ out }) => !out))
+    const returnWithOld = ending === 'old directory' ? keepOldDirectory(world, host) : null
     await this.#finish('deleting the groups', this.#deleteAll())
+    if (returnWithOld !== null) {
+      // The list forgets a member only when its host has deleted it.
+      await this.#checkSettled()
+      returnWithOld()
+    }
     await this.#finish('creating groups', this.#createOnePerHost())
     await this.#checkSettled()
     const leaders = [...this.#groups()].map(({ votes }) => votes[0]?.[0]?.host)
     if (new Set(leaders).size < leaders.length) violate(world, 'leaders-spread', `new groups are led by ${leaders.join()}`)
+  }
+
+  /** Loses most hosts, and then uses each group that is left on each of its surviving hosts. */
+  async #recover(): Promise<void> {
+    const survivors = await loseMostHosts(this.#records, this.#groups(), this.#random)
+    await this.#insist((host) => host.call(CALL_MS, (groups, limit) => groups.list({ ...limit, stale: false })))
+    for (const { name, votes } of this.#groups().filter((group) => group.name !== FAILING)) {
+      for (const { host } of votes.flat().filter((member) => survivors.includes(member.host)))
+        while (!(await this.#useOn(host, name))) await sleep(this.world, POLL_MS)
+    }
+  }
+
+  async #useOn(place: string | undefined, name: string): Promise<boolean> {
+    const users = this.#users
+    const host = runningHosts(this.world).find((each) => each.name === place)
+    return host !== undefined && users.attempt(() => users.write(host, name, CALL_MS).then(() => users.read(host, name, CALL_MS)))
   }
 
   /** The groups of the most recent list. */
@@ -110,7 +142,7 @@ export class GroupsRun {
     while (!(await this.#users.attempt(call))) await sleep(this.world, POLL_MS)
   }
 
-  async #createOnce(host: SimHost, name: string, hosts: readonly string[]): Promise<void> {
+  async #createOnce(host: SimHost, name: string, hosts: readonly string[] | undefined): Promise<void> {
     if (!host.list.groups.has(name)) await this.#users.create(host, name, hosts, CALL_MS)
   }
 
@@ -139,6 +171,7 @@ export class GroupsRun {
     const { size } = this.#plan
     await pause()
     if (size < 5 && (this.#random.bool(0.4) || (size === 3 && this.#fate === 'removed'))) await this.#addHost()
+    if (this.#random.bool(0.3)) await this.#addAbsentHost()
     await pause()
     if (this.#fate === 'removed') await this.#removeHost()
     if (this.#fate === 'lost') this.#loseDisk()
@@ -165,6 +198,18 @@ export class GroupsRun {
     added.start()
     this.#users.places = [...this.#users.places, `m${added.id}`]
     this.world.coverage.hit('host added')
+  }
+
+  async #addAbsentHost(): Promise<void> {
+    const { world } = this
+    const absent = world.join(false)
+    absent.out = true
+    await this.#changeList([{ type: 'add', member: memberOf(absent.id), promote: true, witness: false }], (ids) => ids.includes(absent.id))
+    await this.#insist((host) => this.#createOnce(host, 'default', undefined))
+    const group = this.#groups().find(({ name }) => name === 'default')
+    if (group?.votes.flat().some(({ host }) => host === `m${absent.id}`) === true)
+      violate(world, 'placed-on-joined-hosts', `a new group has a member on m${absent.id}, which has never started`)
+    world.coverage.hit('host never started')
   }
 
   async #removeHost(): Promise<void> {
@@ -210,7 +255,7 @@ export class GroupsRun {
     // A late message may still carry a call that has timed out.
     await sleep(world, Math.max(0, world.network.latestArrivalMs - world.nowMs))
     for (let isDone = false; !isDone; await sleep(world, POLL_MS)) {
-      await this.#restartAfterDiskErrors()
+      await this.#restartFailed()
       isDone = await this.#users.attempt(async (host) => {
         await host.call(CALL_MS, (groups, limit) => groups.list({ ...limit, stale: false }))
         if (this.#fate === 'removed') await this.#vacate(host)
@@ -219,12 +264,13 @@ export class GroupsRun {
     }
   }
 
-  /** A member stops after an I/O error, as a lone one does. */
-  async #restartAfterDiskErrors(): Promise<void> {
+  /** A member stops after an I/O error, as a lone one does. So does a failed copy that no move could take back. */
+  async #restartFailed(): Promise<void> {
     for (const { groups, life } of runningHosts(this.world)) {
       const listed = (await groups?.list({ untilMs: Infinity, stale: true }).catch(() => [])) ?? []
-      if (listed.some(({ error }) => error?.code === 'IO_ERROR' || error?.code === 'SYNC_FAILED') && life.injectedErrors.has('EIO'))
-        life.member.stop()
+      const hasDiskError = listed.some(({ error }) => error?.code === 'IO_ERROR' || error?.code === 'SYNC_FAILED')
+      const hasFailedCopy = listed.some(({ name, error }) => name !== FAILING && error?.code === 'STATE_MACHINE_FAILED')
+      if ((hasDiskError && life.injectedErrors.has('EIO')) || hasFailedCopy) life.member.stop()
     }
   }
 
@@ -239,9 +285,7 @@ export class GroupsRun {
     if (record.isRestored && record.seen === 0 && this.#fate === 'lost' && users.unfinishedRestores.some(isLost))
       return users.attempt((host) => users.delete(host, name, CALL_MS))
     for (const members of group.votes) {
-      const host = runningHosts(this.world).find((each) => each.name === members[0]?.host)
-      if (members.length > 1 || host === undefined) return false
-      if (!(await users.attempt(() => users.write(host, name, CALL_MS).then(() => users.read(host, name, CALL_MS))))) return false
+      if (members.length > 1 || !(await this.#useOn(members[0]?.host, name))) return false
     }
     return true
   }

@@ -2,7 +2,7 @@
  * One incarnation of a host, wired as `Host.open` wires it. The world's member is its member of the list of groups, so Raft's invariants
  * watch the list. The groups run the production lifecycle on that member's clock, disk and transport.
  */
-import { BalsaError, crc32, type Replica, type StateMachine } from '@balsa/raft'
+import { BalsaError, crc32, formatId, type MemberId, type Replica, type StateMachine } from '@balsa/raft'
 import {
   GroupHost,
   GroupList,
@@ -22,6 +22,9 @@ import { type GroupRecord, type GroupRecords, ListMachine } from './group-record
 
 /** The name of the group whose state machine fails. */
 export const FAILING = 'failing'
+const MAX_GROUPS = 100
+/** The longest that a restore takes before it fails. */
+const FAILING_RESTORE_MS = 3000
 
 interface OpenedGroup extends Pick<Lifecycle<never, never>, 'close'> {
   readonly record: GroupRecord
@@ -69,7 +72,12 @@ export class SimHost implements Service {
       for (const { id } of applied.result.retired ?? []) this.retiredByOwnCommands.add(id)
       return applied
     }
-    const listReplica = { propose, waitFor: list.waitFor.bind(list), status: () => list.status() }
+    const listReplica = {
+      propose,
+      waitFor: list.waitFor.bind(list),
+      status: () => list.status(),
+      supportedClusterVersion: () => list.supportedClusterVersion(),
+    }
     this.groups = new GroupHost({
       ...this.#ports(''),
       name: this.name,
@@ -79,7 +87,9 @@ export class SimHost implements Service {
       listReplica: () => listReplica,
       heartbeatIntervalMs: member.world.options.core.heartbeatIntervalMs ?? 0,
       replaceLostDisk: true,
+      maxGroups: MAX_GROUPS,
       openMember: (ports) => this.#open(ports),
+      listFolders: async (path) => member.disk.foldersIn(path),
       removeDirectory: (path) => this.life.port.removeDirectory(path),
     })
     const { onChange } = this.list
@@ -121,25 +131,38 @@ export class SimHost implements Service {
     return { clock, fileSystem: port, crc32, random: member.random.fork(), logger }
   }
 
-  async #open({ group: name, settings, onReplica, ...member }: GroupMemberPorts): Promise<OpenedGroup> {
+  async #open({ group: name, settings, onReplica, mayNameBackups: _, ...member }: GroupMemberPorts): Promise<OpenedGroup> {
     const { world, id } = this.life.member
     const { core, snapshots, slowness = {} } = world.options
     const { clusterId, memberId } = member.identity
-    const record = this.#records.byId.get(clusterId)
+    const isStaged = this.list.staged.has(memberId)
+    const record = isStaged ? this.#records.of({ id: clusterId, name, founders: [] }) : this.#records.byId.get(clusterId)
     invariant(record !== undefined, 'a host opens only groups that its list has shown')
     const label = `${name} ${memberId.toString(16)}`
     // The failing group's members fail at different commands, so that it passes through a lost quorum.
     const failsAt = name === FAILING ? id : Infinity
+    const { failsInRestore, restoreFailureRate } = this.#records
+    const isTarget = this.list.groups.get(name)?.votes.some((members) => members.slice(1).some((each) => each.id === memberId)) === true
+    const mayFail = isStaged || (isTarget && record.seen > 0)
+    failsInRestore.getOrInsertComputed(memberId, () => mayFail && this.life.member.random.bool(restoreFailureRate))
+    let current: AnyReplica | undefined
+    const beforeState = (isRestored: boolean): Promise<void> | null => {
+      if (isRestored && failsInRestore.get(memberId) === true && this.#records.restoreFailureRate > 0)
+        return this.#failRestore(record, memberId, () => current)
+      failsInRestore.set(memberId, false)
+      return null
+    }
     const lifecycle = new Lifecycle({
       ...this.#ports(label),
       ...member,
       storage: world.options.storage,
       kind: 'replica',
       open: async (context) => {
-        const stateMachine = new ListMachine(record, failsAt) as StateMachine
+        const stateMachine = new ListMachine(record, failsAt, beforeState) as StateMachine
         return (await context.startReplica({ ...settings, stateMachine, core, snapshots, slowness, exactlyOnce: NUMBER_RESULTS })).replica
       },
       serve: (replica) => {
+        current = replica
         onReplica(replica)
         replica.on('role', ({ role, term }) => this.trace('group role', `${label} ${role} t${term}`))
         replica.on('restored', () => world.coverage.hit('group member restored a snapshot'))
@@ -147,19 +170,30 @@ export class SimHost implements Service {
       },
     })
     await lifecycle.start().catch((error: unknown) => {
-      this.#stopped(label, error)
+      this.#stopped(label, memberId, error)
       throw error
     })
     this.trace('group opened', label)
-    void lifecycle.stopped.then((error) => this.#stopped(label, error))
+    void lifecycle.stopped.then((error) => this.#stopped(label, memberId, error))
     return { record, closed: lifecycle.stopped, close: (options) => lifecycle.close(options), replica: () => lifecycle.front.replica }
   }
 
-  #stopped(label: string, error: unknown): void {
+  /** Fails after a while, in which the member must not get a vote: it has never held the group's state. */
+  async #failRestore(record: GroupRecord, id: MemberId, replica: () => AnyReplica | undefined): Promise<void> {
+    const { clock, member } = this.life
+    await new Promise<void>((resolve) => clock.setTimer(FAILING_RESTORE_MS * member.random.next() ** 2, resolve))
+    if (replica()?.status().configuration.voters.includes(id) === true)
+      record.violate('votes-only-with-state', `has given a vote to ${formatId(id)}, whose machine has restored no state`)
+    member.world.coverage.hit(replica() === undefined ? 'machine failed in restore while opening' : 'machine failed in restore')
+    this.#records.failedInRestore.add(id)
+    throw new Error('a bug in restore')
+  }
+
+  #stopped(label: string, id: MemberId, error: unknown): void {
     const { world } = this.life.member
     if (error === null || !this.life.alive) return
     const code = error instanceof BalsaError ? error.code : null
-    const isFailing = code === 'STATE_MACHINE_FAILED' && label.startsWith(FAILING)
+    const isFailing = code === 'STATE_MACHINE_FAILED' && (label.startsWith(FAILING) || this.#records.failedInRestore.has(id))
     if (isFailing || code === 'REMOVED' || code === 'ABORTED' || (error instanceof BalsaError && wasInjected(this.life, error)))
       world.coverage.hit(`group stopped ${code}`)
     else world.fail(new Violation('no-unexplained-stop', `${label} stopped on ${this.name}: ${(error as Error).stack}`))
