@@ -24,13 +24,35 @@ export const groups = [
   {
     key: 'MG4',
     title: 'every group prefers the first host that its creator has named',
-    patches: [['raft/groups/group-list', 'counts.indexOf(Math.min(...counts))', '0']],
+    patches: [['raft/groups/leader-order', 'counts.indexOf(Math.min(...counts))', '0']],
     swarm: ['groups'],
   },
   {
     key: 'MG5',
     title: 'a move is never recorded as finished',
     patches: [['raft/groups/moves', "voters.includes(target.id) ? 'settle' : 'wait'", "'wait'"]],
+    swarm: ['groups'],
+  },
+  {
+    key: 'MG6',
+    title: 'a learner is promoted while its state machine is still restoring',
+    patches: [['raft/core/change', ' && leadership.progress.get(id)?.isStateBehind !== true', '']],
+    swarm: ['groups'],
+    tests: ['packages/raft/src/groups'],
+  },
+  {
+    key: 'MG7',
+    title: 'a new group is placed on a host that was added, but has not joined',
+    patches: [['raft/groups/group-host', 'voters.includes(id) ? name : []', 'name']],
+    swarm: ['groups'],
+    tests: ['packages/raft/src/groups'],
+  },
+  {
+    key: 'MG8',
+    title: 'a recovery looks at the copies of only one surviving host',
+    patches: [
+      ['raft/groups/recovery-plan', 'survivors.flatMap((host) => host.copies', 'survivors.slice(0, 1).flatMap((host) => host.copies'],
+    ],
     swarm: ['groups'],
   },
 ]

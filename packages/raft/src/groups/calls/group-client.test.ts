@@ -237,14 +237,14 @@ it("passes on what a query throws, and the group's other calls continue", async 
   const query = () => {
     throw Object.assign(new RangeError('no such seat'), { seat: 17 })
   }
-  const { clientOn, write, read } = await start(({ all }) => all.forEach((host) => (host.machine = () => ({ ...byteList(''), query }))))
+  const { clientOn, write, read } = await start(({ all }) => all.forEach((host) => (host.machine = () => ({ ...byteList(host), query }))))
   await expect(read(clientOn('d'))).rejects.toMatchObject({ name: 'RangeError', message: 'no such seat', seat: 17 })
   expect(await write(clientOn('d'), 1)).toBe(1)
 })
 
 describe('during a deploy', () => {
   const NEW = { machineVersion: 2, commandVersion: ([value]: Uint8Array) => (value === 2 ? 2 : 1) }
-  const upgrade = (host: TestHosts['all'][number]) => (host.machine = () => ({ ...byteList(''), ...NEW }))
+  const upgrade = (host: TestHosts['all'][number]) => (host.machine = () => ({ ...byteList(host), ...NEW }))
 
   it("a new host's new command waits for the members' programs, and its old ones do not", async () => {
     const { hosts, clientOn, write, read } = await start()
