@@ -56,14 +56,21 @@ describe('move', () => {
     expect(await listOn(a)).toMatchObject([{ moves: [] }])
   })
 
-  it('removes no member in favour of one that has failed', async () => {
-    const { hosts, a, b } = await withGroup('abcd')
-    await hosts.run(b.groups.create('h', hosts.limit))
+  it('removes no member in favour of one that has failed, until that one is replaced', async () => {
+    const { hosts, a, b } = await withGroup('abcde')
+    await hosts.run(b.groups.create('h', { ...hosts.limit, hosts: [...ABC, 'd'] }))
     await hosts.write('b', 'h', POISON)
     await hosts.until(async () => (await listOn(a))[1]?.state === 'failed')
     const moving = b.groups.move('h', { from: 'c', to: 'a', untilMs: hosts.clock.now() + 10_000 })
     await expect(hosts.run(moving)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
     expect(await hosts.read('c', 'h')).toEqual([POISON])
+    await hosts.run(b.groups.move('h', { ...hosts.limit, from: 'a', to: 'e' }))
+    expect(
+      (await hosts.replica('e', 'h'))
+        .status()
+        .configuration.members.map(({ name }) => name)
+        .toSorted(),
+    ).toEqual(['b', 'd', 'e'])
   })
 
   it('resolves if the target loses its disk meanwhile, and gets the group all the same', async () => {

@@ -12,7 +12,7 @@ interface Facts {
   /** Whether the list records that the move's target has stopped. */
   readonly hasFailed: boolean
   /** Whether a member runs, and takes the leader's entries. */
-  isWorking(id: MemberId): boolean
+  readonly isWorking: (id: MemberId) => boolean
 }
 
 export function nextStep(succession: Succession, { configuration, hasFailed, isWorking }: Facts): MoveStep {
@@ -24,7 +24,9 @@ export function nextStep(succession: Succession, { configuration, hasFailed, isW
   const [first, second] = succession.filter(({ id }) => voters.includes(id))
   if (hasFailed && first !== undefined && first !== target && second === undefined) return undo(succession, first, configuration)
   if (removed.includes(target.id)) return 'wait'
-  if (first !== undefined && second !== undefined) return isWorking(second.id) ? [{ type: 'remove', id: first.id }] : 'wait'
+  if (first !== undefined && second !== undefined && isWorking(second.id)) return [{ type: 'remove', id: first.id }]
+  // A second voter that does not work must first be mended, or be replaced by a successor of its own.
+  if (second === target) return 'wait'
   // The core removes the predecessor in the change that promotes the target.
   if (present === target) return voters.includes(target.id) ? 'settle' : 'wait'
   return target.incarnation === 0 ? 'wait' : [{ type: 'replace', id: present.id, member: asMember(target) }]

@@ -9,6 +9,7 @@ import { violate } from '../invariants/violate.js'
 import type { SimMember } from '../world/sim-member.js'
 import type { World } from '../world/world.js'
 import type { GroupRecords } from './group-records.js'
+import { FAILING } from './sim-host.js'
 
 const OPERATOR = { alive: true, paused: false, hold: () => undefined }
 
@@ -43,8 +44,9 @@ export async function loseMostHosts(records: GroupRecords, groups: readonly List
   const plan = planHostRecovery(await Promise.all(surveyed), { random, force: false, idOf: (name) => asMemberId(Number(name.slice(1))) })
   for (const group of groups) {
     const recovered = plan.groups.find(({ listed }) => listed.name === group.name)
-    const hasCopy = group.votes.flat().some(({ host }) => names.includes(host))
-    if (hasCopy ? recovered === undefined : !plan.lostGroups.includes(group.name))
+    // The failing group may have lost its majority before a new member had received anything.
+    const hasCopy = group.name !== FAILING && group.votes.flat().some(({ host }) => names.includes(host))
+    if (recovered === undefined && (hasCopy || !plan.lostGroups.includes(group.name)))
       violate(world, 'recovery-keeps-groups', `the recovery on ${names.join()} ${hasCopy ? 'loses' : 'does not name'} ${group.name}`)
     if (recovered !== undefined) records.byId.set(recovered.listed.id, records.of(group))
     world.coverage.hit(recovered === undefined ? 'group lost' : recovered.forced === null ? 'group continued' : 'group forced anew')
