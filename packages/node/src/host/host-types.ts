@@ -18,7 +18,7 @@ export interface GroupContext {
 /** Options of `Host.open`. Those that it shares with `Replica.open` apply to the host's port and directory, or to each of its groups. */
 export interface HostOptions<Result = unknown, Query = unknown, Answer = unknown>
   extends Omit<OpenReplicaOptions<Result, Query, Answer>, 'stateMachine' | 'members'> {
-  /** The initial hosts, as a map from name to `host:port`. It must be the same on every host, even after `addHost` and `removeHost`. */
+  /** The initial hosts, as a map from name to `host:port`, the same on each of them. With `joinAs`, any current hosts will do. */
   readonly hosts: Readonly<Record<string, string>>
   /**
    * The most groups that may be placed on this host. Default 2,000, or fewer if the process lacks four file descriptors and 1 MiB of heap

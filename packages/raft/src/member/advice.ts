@@ -55,11 +55,12 @@ export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: Bals
   const { name, id, directory } = subject
   const known = `the other members know ${name} (${formatId(id)}) with another data directory than ${directory}`
   if (!hasEntries) {
+    const option = subject.kind === 'store' ? '--replace-lost-disk or replaceLostDisk' : 'replaceLostDisk'
     return new BalsaError('DISK_REPLACED', `${known}: this one lacks its votes and acknowledged writes`, {
       cause,
       hint:
         `Start it with its former data directory. If that is lost: ${replaceCall(subject)}, then start it again. ` +
-        `With ${subject.kind === 'store' ? '--replace-lost-disk or ' : ''}replaceLostDisk, a member does that by itself. ` +
+        (subject.kind === 'host' ? '' : `With ${option}, a member does that by itself. `) +
         'If a majority has lost its data, keep the remaining directories and run balsactl recover.',
     })
   }
