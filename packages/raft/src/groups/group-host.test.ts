@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { formatId } from '../base/types.js'
 import { GroupList } from './group-list.js'
 import { ABC, backup, directoriesOn, ignore, listOn, settle, withGroup } from './group-fixtures.test-support.js'
-import { chunksOf, POISON, type TestHost, TestHosts } from './hosts.test-support.js'
+import { POISON, type TestHost, TestHosts } from './hosts.test-support.js'
 import { decodeLinkMessage, isLinkMessage } from './link-messages.js'
 
 describe('calls', () => {

@@ -15,7 +15,7 @@ import type { FileChecks } from './shared-timers.js'
 export interface SharedParts extends Pick<GroupMemberPorts, 'settings' | 'mayNameBackups'> {
   readonly fileChecks: FileChecks
   /** Called when a member has opened, has got its state, or has stopped. */
-  onChange(): void
+  readonly onChange: () => void
   /** Called with the `machineVersion` of each state machine. */
   onMachine(version: number): void
 }

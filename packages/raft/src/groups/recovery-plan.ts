@@ -55,7 +55,7 @@ export interface RecoveryOptions {
   /** Allows a list that has its majority, and directories of different clusters, as an interrupted recovery leaves them. */
   readonly force: boolean
   /** The id for a host whose files do not say it. */
-  idOf(name: string): MemberId
+  readonly idOf: (name: string) => MemberId
 }
 
 /** Matches no directory, so that a new host of the same name does not start as this member. */

@@ -95,7 +95,7 @@ it('spreads the leaders again after deletions', async () => {
   await hosts.run(Promise.all('123456789'.split('').map((name) => a.groups.create(name, hosts.limit))))
   const others = (await listOn(a)).filter((group) => group.hosts[0] !== 'a')
   await hosts.run(Promise.all(others.map(({ name }) => a.groups.delete(name, hosts.limit))))
-  const leaders = async () => (await listOn(a)).map(({ leader }) => leader).sort()
+  const leaders = async () => (await listOn(a)).map(({ leader }) => leader ?? '?').sort()
   await hosts.until(async () => (await leaders()).join() === 'a,b,c').catch(ignore)
   expect(await leaders()).toEqual(ABC)
 })

@@ -2,7 +2,6 @@ import { afterEach, expect, it } from 'vitest'
 import { memberOf } from 'virtual-cluster'
 import { asMemberId, asTerm } from '../base/types.js'
 import type { Message } from '../core/messages.js'
-import type { Transport } from '../ports/transport.js'
 import { decodeMessage, encodeMessage } from '../wire/message-codec.js'
 import { forReceiver } from './peers/peer-versions.js'
 import { TestReplicas } from './replicas.test-support.js'
@@ -73,6 +72,6 @@ it('tells only a leader that can decode it that its state is behind', async () =
   } as const
   const behind: Message = { ...plain, isStateBehind: true }
   const receivedAt = (version: number) =>
-    decodeMessage(encodeMessage(forReceiver({ peerVersion: () => version } as never as Transport, behind)))
+    decodeMessage(encodeMessage(forReceiver({ peerVersion: () => version } as never, behind)))
   expect({ previous: receivedAt(8), current: receivedAt(9) }).toEqual({ previous: plain, current: behind })
 })
