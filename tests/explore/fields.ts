@@ -85,6 +85,7 @@ const PROGRESS: Field = {
     loadingFrom: 'value',
     lastContactMs: 'time',
     health: 'value',
+    isStateBehind: 'value',
     pacing: {
       fields: {
         isAwaited: pacing('value'),
@@ -184,6 +185,7 @@ const STATE: Field = {
     log: LOG,
     commitIndex: 'value',
     appliedIndex: 'value',
+    mustApplyIndex: 'value',
     leadership: LEADERSHIP,
     role: 'value',
     leaderId: 'value',

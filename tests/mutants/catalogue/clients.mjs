@@ -157,7 +157,7 @@ export const clients = [
   {
     key: 'H2',
     title: 'responses to heartbeats wait for the disk',
-    patches: [['raft/core/follower', "state.send({ type: 'heartbeatResponse'", "state.sendAfterPersist({ type: 'heartbeatResponse'"]],
+    patches: [['raft/core/follower', 'state.send(isStateBehind(state)', 'state.sendAfterPersist(isStateBehind(state)']],
     swarm: ['disk'],
     budget: 10,
     tests: ['packages/raft/src/core/paper-replication.test.ts'],

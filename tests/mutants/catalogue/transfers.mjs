@@ -54,7 +54,7 @@ export const transfers = [
   {
     key: 'TR8',
     title: 'a member that has reached its last snapshot still counts as restoring it, and drops every chunk of the next',
-    patches: [['raft/core/snapshot-receiving', 'appliedIndex < (snapshotMeta?.index ?? 0)', 'appliedIndex <= (snapshotMeta?.index ?? -1)']],
+    patches: [['raft/core/learner-state', 'appliedIndex < (snapshotMeta?.index ?? 0)', 'appliedIndex <= (snapshotMeta?.index ?? -1)']],
     swarm: ['transfers'],
   },
   {

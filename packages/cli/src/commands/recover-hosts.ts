@@ -54,13 +54,13 @@ function explain(plan: HostRecovery): string {
   const missing = escapeControl(plan.lostHosts.map(({ name }) => name).join(', '))
   const lines = [
     ...damaged,
-    `Cluster ${formatId(plan.formerId)}: the hosts ${hostNames(plan)} are here${missing && `, and ${missing} count as lost`}.`,
+    `Cluster ${formatId(plan.formerId)}: surviving hosts: ${hostNames(plan)}.${missing && ` Counted as lost: ${missing}.`}`,
     ...(plan.hasList ? [] : ['No list of groups is intact, so groups without a copy here cannot be named.']),
     ...(plan.lostGroups.length === 0
       ? []
       : [`These groups have no copy here, and need a backup: ${plan.lostGroups.map(quote).join(', ')}.`]),
     'Give the directory of every surviving host, because each may hold the only copy of a group.',
-    `What will happen: ${hostNames(plan)} become a new cluster with the groups above. This cannot be undone, so copy the directories first.`,
+    `What will happen: the survivors become a new cluster with the groups above. This cannot be undone, so copy the directories first.`,
   ]
   return `${table(COLUMNS, rows)}\n${lines.join('\n')}\n`
 }
@@ -77,7 +77,7 @@ function done(plan: HostRecovery, clusterId: number): string {
     unused.length > 0 && `Once the groups serve, delete these older copies:\n${unused.join('')}`,
   ].filter(Boolean)
   const numbered = steps.map((step, at) => `  ${at + 1}. ${step}`).join('')
-  return `${hostNames(plan)} are cluster ${formatId(clusterId)} now. Never start another host on its old directory again.\n${numbered}`
+  return `The survivors are cluster ${formatId(clusterId)} now. Never start another host on its old directory again.\n${numbered}`
 }
 
 function report(plan: HostRecovery, clusterId: number | null): object {

@@ -11,6 +11,7 @@ export const isRestoring = ({ appliedIndex, snapshotMeta }: CoreState): boolean 
 
 /** Raises `mustApplyIndex` at the first contact with a leader, and during a restore. It then stays, so that new writes cannot outrun it. */
 export function recordLeaderCommit(state: CoreState, commit: LogIndex): void {
+  if (isVoter(state.configuration, state.id)) return
   if (state.mustApplyIndex === ZERO_INDEX || isRestoring(state)) state.mustApplyIndex = asIndex(Math.max(state.mustApplyIndex, commit))
 }
 
