@@ -3,6 +3,7 @@ import { BalsaError, invariant } from '@balsa/util/internal'
 import type { MemberId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
+import type { CallOptions } from '../replica/calls/calls.js'
 import { GroupCalls } from './calls/group-calls.js'
 import { GroupClient, type ProgramVersions } from './calls/group-client.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, type Succession, unknownGroup } from './group-list.js'
@@ -84,15 +85,18 @@ export class GroupHost<Opened extends OpenedMember> {
     this.#ports = ports
     this.#calls = ports.link.calls = new GroupCalls({
       ...ports,
-      catchUp: async (options) => {
-        this.#requireOpen()
-        await ports.listReplica().waitFor('caught-up', options)
-      },
+      catchUp: (options) => this.#catchUp(options),
+      tryToCatchUp: (limit) => this.#tryToCatchUp(limit),
+      isListRecent: () => this.#reconciler.hasCaughtUp,
+      machineVersion: () => this.#reconciler.machineVersion ?? 1,
       memberWith: (id) => this.#local.memberWith(id),
     })
-    this.#reconciler = new Reconciler(ports, () => {
-      this.#calls.followList()
-      this.#wake()
+    this.#reconciler = new Reconciler(ports, {
+      afterPass: () => {
+        this.#calls.followList()
+        this.#wake()
+      },
+      untilServing: (group, limit) => this.#calls.routeTo(group).untilApplied(0, limit),
     })
     this.#local = new LocalGroups(ports, this.#reconciler)
   }
@@ -251,17 +255,17 @@ export class GroupHost<Opened extends OpenedMember> {
     if (this.#closing !== null) throw new BalsaError('STOPPED', 'this host has stopped')
   }
 
-  async #catchUp({ untilMs }: Limit): Promise<void> {
+  async #catchUp({ untilMs = Infinity, signal }: CallOptions): Promise<void> {
     this.#requireOpen()
-    await this.#ports.listReplica().waitFor('caught-up', { untilMs })
+    await this.#ports.listReplica().waitFor('caught-up', { untilMs, ...(signal && { signal }) })
   }
 
   /** Like `#catchUp`, but gives up soon if the hosts have no majority, and then at once until they have a leader again. */
-  async #tryToCatchUp({ untilMs }: Limit): Promise<void> {
+  async #tryToCatchUp({ untilMs, ...options }: CallOptions & Limit): Promise<void> {
     const nowMs = this.#ports.clock.now()
     if (this.#isListDown && this.#ports.listReplica().status().leaderId === null) return
     try {
-      await this.#catchUp({ untilMs: nowMs + Math.min(LIST_WAIT_MS, (untilMs - nowMs) / 2) })
+      await this.#catchUp({ ...options, untilMs: nowMs + Math.min(LIST_WAIT_MS, (untilMs - nowMs) / 2) })
       this.#isListDown = false
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'DEADLINE') throw error

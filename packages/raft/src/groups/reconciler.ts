@@ -31,7 +31,7 @@ import {
   type ListResult,
   type Succession,
 } from './group-list.js'
-import { clearLeftover } from './leftovers.js'
+import { Leftovers } from './leftovers.js'
 import { LocalMember, type SharedParts } from './local-member.js'
 import { MajorityLog } from './majority-log.js'
 import { createFiles, findMembers, removeFiles } from './member-files.js'
@@ -49,6 +49,12 @@ const HOST = 0 as MemberId
 const MAX_OPENING = 32
 const STEP: CallOptions = { timeoutMs: 5000 }
 
+interface Hooks {
+  afterPass(): void
+  /** Resolves when a member of the group has caught up with a leader. */
+  untilServing(group: ListedGroup, limit: CallOptions): Promise<void>
+}
+
 export function unlessRefused(result: ListResult): ListResult {
   if (result.refusal !== undefined) throw new BalsaError(result.refusal.code, result.refusal.message, result.refusal)
   return result
@@ -60,25 +66,28 @@ export class Reconciler<Opened extends OpenedMember> {
   readonly obstacles: Map<MemberId, BalsaError> = new Map()
   /** The staged members that a call of this process is still writing. */
   readonly staging: Set<MemberId> = new Set()
+  /** The lowest `machineVersion` of this process's state machines. Undefined until it has created one. */
+  machineVersion: number | undefined
+  /** Whether the list has caught up since the start. */
+  hasCaughtUp = false
   readonly #ports: HostPorts<Opened>
   readonly #shared: SharedParts
-  readonly #afterPass: () => void
+  readonly #hooks: Hooks
   /** The steps in progress, and those that pause after a failure. */
   readonly #steps = new Set<string>()
   readonly #fileWork = new Set<Promise<unknown>>()
   readonly #timers = new Set<Timer>()
-  /** The lowest `machineVersion` of this process's state machines. Undefined until it has created one. */
-  #machineVersion: number | undefined
+  readonly #leftovers: Leftovers
   #hasSwept = false
   #opening = 0
   #isPassDue = false
   #isPolling = false
   #isClosed = false
 
-  constructor(ports: HostPorts<Opened>, afterPass: () => void) {
+  constructor(ports: HostPorts<Opened>, hooks: Hooks) {
     const { clock, heartbeatIntervalMs, random } = ports
     this.#ports = ports
-    this.#afterPass = afterPass
+    this.#hooks = hooks
     const addressOf = (host: string): string =>
       ports
         .listReplica()
@@ -93,8 +102,9 @@ export class Reconciler<Opened extends OpenedMember> {
       mayNameBackups: () => this.#hasFacts,
       fileChecks: new FileChecks(clock),
       onChange: this.schedule,
-      onMachine: (version) => (this.#machineVersion = Math.min(version, this.#machineVersion ?? version)),
+      onMachine: (version) => (this.machineVersion = Math.min(version, this.machineVersion ?? version)),
     }
+    this.#leftovers = new Leftovers(ports, (group) => hooks.untilServing(group, { untilMs: clock.now() + CHECK_MS }))
     ports.list.onChange = this.schedule
     this.schedule()
     void this.#checkRegularly()
@@ -163,7 +173,7 @@ export class Reconciler<Opened extends OpenedMember> {
     this.#forgetRemovedHosts()
     if (!this.#hasSwept) this.#step('sweep', HOST, () => this.#sweep())
     if (this.#mayRecordFacts) this.#recordFacts()
-    this.#afterPass()
+    this.#hooks.afterPass()
   }
 
   async #checkRegularly(): Promise<void> {
@@ -189,7 +199,7 @@ export class Reconciler<Opened extends OpenedMember> {
   #recordFacts(): void {
     const { list, name: host, maxGroups } = this.#ports
     const recorded = list.declarations.get(host)
-    const machineVersion = this.#machineVersion ?? recorded?.machineVersion ?? 1
+    const machineVersion = this.machineVersion ?? recorded?.machineVersion ?? 1
     const isDeclared = recorded?.maxGroups === maxGroups && recorded.machineVersion === machineVersion
     if (!isDeclared && list.leaving([this.#ports.link.identity.memberId]) === undefined)
       this.#step(`declare ${machineVersion}`, HOST, () =>
@@ -203,11 +213,12 @@ export class Reconciler<Opened extends OpenedMember> {
   async #sweep(): Promise<void> {
     const found = await findMembers(this.#ports)
     await this.#ports.listReplica().waitFor('caught-up', STEP)
-    for (const id of new Set([...found, ...this.members.keys()]).difference(this.#ports.list.memberIds())) {
-      await this.#end(id)
-      await this.withFiles(() => clearLeftover(this.#ports, id))
-    }
-    this.#hasSwept = true
+    this.hasCaughtUp = true
+    const unlisted = [...new Set([...found, ...this.members.keys()]).difference(this.#ports.list.memberIds())]
+    await Promise.all(unlisted.map((id) => this.#end(id)))
+    const decided = await this.withFiles(() => Promise.all(unlisted.map((id) => this.#leftovers.clear(id))))
+    this.#hasSwept = !decided.includes(false)
+    if (!this.#hasSwept) await this.#pause(CHECK_MS)
   }
 
   #forgetRemovedHosts(): void {

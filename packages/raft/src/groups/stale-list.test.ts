@@ -23,6 +23,25 @@ describe('a host with an older list', () => {
     expect(c.errors).toEqual([])
   })
 
+  it('keeps the member of an old directory while its group does not serve elsewhere', async () => {
+    const hosts = await new TestHosts('abcde').start()
+    const [a, b] = [hosts.host('a'), hosts.host('b')]
+    await hosts.run(a.groups.create('acme', { ...hosts.limit, hosts: ['a'] }))
+    await hosts.write('a', 'acme', 1)
+    await hosts.clock.advanceAsync(2000)
+    const [oldA, oldB] = [a.fileSystem.fork(), b.fileSystem.fork()]
+    await hosts.run(a.groups.move('acme', { ...hosts.limit, from: 'a', to: 'b' }))
+    await hosts.clock.advanceAsync(2000)
+    for (const host of [a, b]) host.crash()
+    a.fileSystem = oldA
+    b.fileSystem = oldB
+    const files = await a.files()
+    await hosts.run(Promise.all([a.start(), b.start()]))
+    await hosts.clock.advanceAsync(30_000)
+    expect(await a.files()).toEqual(expect.arrayContaining(files))
+    expect(a.errors).toEqual([expect.stringContaining('which is kept')])
+  })
+
   it('ends the members of an old directory that the list has forgotten', async () => {
     const { hosts, a, c } = await withGroup()
     await settle(hosts)

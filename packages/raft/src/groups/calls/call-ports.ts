@@ -52,6 +52,12 @@ export interface CallPorts {
   readonly calls: CallSettings
   /** Resolves when the list has every change that was recorded before the call. */
   catchUp(options: CallOptions): Promise<void>
+  /** Like `catchUp`, but gives up soon if the hosts have no majority. */
+  tryToCatchUp(options: CallOptions & { readonly untilMs: number }): Promise<void>
+  /** Whether the list has caught up since the host's start. */
+  isListRecent(): boolean
+  /** The lowest `machineVersion` of the state machines that this process has created, or 1. */
+  machineVersion(): number
   /** Returns this host's member with that id, or why it does not run. */
   memberWith(id: MemberId): Replica | BalsaError
 }

@@ -79,8 +79,8 @@ export class Dispatcher implements Owner {
     this.#choice = new MemberChoice(ports, exchange, rules, { isWaiting: () => this.#waiting.size > 0, onChosen: () => this.#pump() })
   }
 
-  get isServed(): boolean {
-    return this.#choice.chosen !== null
+  get isDown(): boolean {
+    return this.#choice.isDown
   }
 
   get hasCallsInFlight(): boolean {
@@ -123,9 +123,12 @@ export class Dispatcher implements Owner {
   }
 
   cancelled(attempt: Attempt, reason: CancelReason, cause: unknown): void {
-    if (attempt.sent !== null) this.#exchange.forget(attempt.sent.ref)
-    if (attempt.sent !== null && isCommand(attempt.request)) this.#fail(attempt, cancelledUnknown(reason, cause))
-    else this.#fail(attempt, reason === 'DEADLINE' && !this.isServed ? this.#unserved() : cancelled(reason, cause))
+    const { sent, request } = attempt
+    const refusal = reason === 'DEADLINE' && this.#choice.chosen === null ? this.#unserved() : cancelled(reason, cause)
+    if (sent !== null) this.#exchange.forget(sent.ref)
+    // The member may be stuck, which callers with short deadlines would otherwise never learn.
+    if (sent !== null && reason === 'DEADLINE' && !isWait(request)) this.#choice.onFailed(sent.target, refusal)
+    this.#fail(attempt, sent !== null && isCommand(request) ? cancelledUnknown(reason, cause) : refusal)
     this.#pump()
   }
 

@@ -144,8 +144,43 @@ describe('after a deletion', () => {
     const proposed = client.propose(Uint8Array.of(1), hosts.limit)
     hosts.network.heal()
     await expect(hosts.run(proposed)).rejects.toMatchObject({ code: 'GROUP_UNKNOWN' })
-    expect(await read(client)).toEqual([])
+    expect(await read(clientOn('e'))).toEqual([])
   })
+
+  it('a client that has made no call does not reach the new group either', async () => {
+    const { hosts, clientOn, write, remove, create } = await start()
+    await hosts.clock.advanceAsync(1000)
+    const client = clientOn('d')
+    await remove()
+    await create()
+    await expect(write(client, 1)).rejects.toMatchObject({ code: 'GROUP_UNKNOWN' })
+  })
+
+  it('a host that was down meanwhile serves the new group from its start', async () => {
+    const { hosts, clientOn, write, remove, create } = await start()
+    await write(clientOn('d'), 1)
+    await hosts.run(hosts.host('d').close())
+    await remove()
+    await create()
+    await hosts.run(hosts.host('d').start())
+    expect(await write(clientOn('d'), 2)).toBe(1)
+  })
+})
+
+it.each([true, false])('leaves a member whose state machine hangs, also with short deadlines and exactlyOnce %s', async (exactlyOnce) => {
+  const { clientOn, write, leader } = await start((hosts) => void (hosts.exactlyOnce = exactlyOnce))
+  const client = clientOn('d')
+  await write(client, 1)
+  await write(client, 2)
+  ;(await leader()).hangsInApply = true
+  await expect(write(client, 3, 1000)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  expect(await write(client, 4, 1000)).toBe(4)
+})
+
+it('takes a first burst of any size while the group serves', async () => {
+  const { hosts, clientOn } = await start((each) => void (each.limits = { core: { maxUncommittedBytes: 2500 } }))
+  const client = clientOn('d')
+  expect(await hosts.run(Promise.all(range(20).map(() => client.propose(new Uint8Array(1000), hosts.limit))))).toHaveLength(20)
 })
 
 it('serves a group while the hosts have no majority', async () => {
@@ -260,10 +295,11 @@ describe('during a deploy', () => {
     expect(await read(client)).toEqual([1, 2])
   })
 
-  it('a client that states no version is refused by a machine that has one', async () => {
-    const { clientOn, write } = await start(({ all }) => all.forEach(upgrade))
-    await expect(write(clientOn('d'), 1)).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('host.client') })
-    expect(await write(clientOn('d', { machineVersion: 1 }), 1)).toBe(1)
+  it("an old host's commands are served by new members, and a new host must state its versions", async () => {
+    const { hosts, clientOn, write } = await start(({ all }) => all.slice(0, 3).forEach(upgrade))
+    expect(await write(clientOn('d'), 1)).toBe(1)
+    await hosts.replica('a', 'acme')
+    await expect(write(clientOn('a'), 1)).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('host.client') })
   })
 })
 

@@ -27,22 +27,22 @@ export class GroupClient {
   readonly #calls: GroupCalls
   readonly #name: string
   readonly #versions: ProgramVersions
-  /** The first id of the group that has served this client. */
+  /** The first id of this client's group. Null until a recent list has shown one of that name. */
   #firstId: number | null = null
 
   constructor(calls: GroupCalls, name: string, versions: ProgramVersions) {
     this.#calls = calls
     this.#name = name
     this.#versions = versions
+    if (calls.ports.isListRecent()) this.#bind(this.#listed())
   }
 
   async propose(command: Uint8Array, limit: Limit): Promise<Proposed<unknown>> {
     const { maxCommandBytes } = this.#calls.ports.calls
     if (!isBytes(command)) throw new BalsaError('INVALID', 'a command must be a Uint8Array')
     if (command.length > maxCommandBytes) throw tooLarge('command', command.length, maxCommandBytes)
-    const { machineVersion } = this.#versions
-    const options = { ...limit, machineVersion: machineVersion && versionNeededBy(command, this.#versions, machineVersion) }
-    const listed = this.#listed(this.#firstId)
+    const options = { ...limit, machineVersion: this.#versionOf(command) }
+    const listed = this.#listed()
     const refusal = listed && this.#calls.routeTo(listed).refusal(command.length)
     if (refusal) throw refusal
     const copy = copyOfCommand(command)
@@ -68,32 +68,49 @@ export class GroupClient {
     return this.#run(limit, (route) => route.untilApplied(index, limit))
   }
 
-  /** With a `firstId`, returns only that group, or one that has been restored in its place. */
-  #listed(firstId: number | null): ListedGroup | undefined {
+  /** The member that serves a command may run an older program, which would take any command for one that it knows. */
+  #versionOf(command: Uint8Array): number {
+    const { machineVersion } = this.#versions
+    if (machineVersion !== undefined) return versionNeededBy(command, this.#versions, machineVersion)
+    const own = this.#calls.ports.machineVersion()
+    if (own === 1) return own
+    throw new BalsaError('INVALID', `this host's state machines have machineVersion ${own}, but the client states none`, {
+      hint: 'Pass machineVersion and commandVersion to host.client. Otherwise a member with an older program could accept a new command.',
+    })
+  }
+
+  #bind(group: ListedGroup | undefined): void {
+    if (group !== undefined) this.#firstId ??= firstIdOf(group)
+  }
+
+  /** Returns only this client's group, or one that has been restored in its place. */
+  #listed(): ListedGroup | undefined {
     const group = this.#calls.ports.list.groups.get(this.#name)
-    return group !== undefined && firstIdOf(group) === (firstId ?? firstIdOf(group)) ? group : undefined
+    return group !== undefined && (this.#firstId === null || this.#firstId === firstIdOf(group)) ? group : undefined
   }
 
   /** The list on this host may lack recent changes, so only a list that has caught up can say that the group is gone. */
-  async #find(firstId: number | null, { untilMs, signal }: Limit): Promise<ListedGroup> {
-    await this.#calls.ports.catchUp({ untilMs, ...(signal && { signal }) })
-    const group = this.#listed(firstId)
+  async #find({ untilMs, signal }: Limit): Promise<ListedGroup> {
+    const { ports } = this.#calls
+    await ports.catchUp({ untilMs, ...(signal && { signal }) })
+    const group = this.#listed()
     if (group !== undefined) return group
-    if (this.#listed(null) === undefined) throw unknownGroup(this.#name)
+    if (!ports.list.groups.has(this.#name)) throw unknownGroup(this.#name)
     throw new BalsaError('GROUP_UNKNOWN', `the group ${JSON.stringify(this.#name)} was deleted, and another has its name`, {
       hint: 'Ask the host for a new client.',
     })
   }
 
   async #run<Value>(limit: Limit, call: (route: GroupRoute) => Promise<Value>): Promise<Value> {
-    for (let firstId = this.#firstId; ;) {
-      const group = this.#listed(firstId) ?? (await this.#find(firstId, limit))
+    const { ports } = this.#calls
+    // After a restart, the list may still show a group that was deleted while the host was down.
+    if (this.#firstId === null && !ports.isListRecent()) await ports.tryToCatchUp(limit)
+    for (;;) {
+      const group = this.#listed() ?? (await this.#find(limit))
       const route = this.#calls.routeTo(group)
-      firstId = firstIdOf(group)
+      this.#bind(group)
       try {
-        const value = await call(route)
-        this.#firstId ??= firstId
-        return value
+        return await call(route)
       } catch (error) {
         // A closed route refuses only the calls that have had no effect.
         if (!(error instanceof BalsaError && error.code === 'GROUP_UNKNOWN' && route.isClosed)) throw error

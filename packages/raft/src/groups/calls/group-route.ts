@@ -27,7 +27,7 @@ const PATIENCE = 24
 const STALE_PATIENCE = 4
 
 export interface CommandOptions extends CallOptions {
-  /** The version that the command needs, if the application has stated its versions. */
+  /** The version that the command needs. */
   readonly machineVersion?: number | undefined
 }
 
@@ -66,7 +66,7 @@ export class GroupRoute {
       isPreferred: ({ hostName }) => hostName === name,
     })
     this.#line = new ProposalLine(clock, calls.maxPendingCalls)
-    this.#pendingBytes = new PendingBytes(calls.maxWaitingBytes, () => this.#current.isServed)
+    this.#pendingBytes = new PendingBytes(calls.maxWaitingBytes, () => !this.#current.isDown)
     this.#session = calls.exactlyOnce ? this.#openSession() : null
   }
 

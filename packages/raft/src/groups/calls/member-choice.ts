@@ -24,6 +24,7 @@ const FIRST_PAUSE_MS = 10
 const MAX_PAUSE_MS = 250
 /** How often the members are asked while one serves that is not preferred. */
 const RECONSIDER_MS = 1000
+const DOWN_AFTER_MS = 1000
 
 export class MemberChoice {
   /** Why the last member that was tried did not serve. */
@@ -36,6 +37,8 @@ export class MemberChoice {
   readonly #asked = new Set<MemberId>()
   #chosen: Target | null = null
   #askedMs = -Infinity
+  /** When the search began that has not found a member yet. */
+  #searchedSinceMs = Infinity
   #timer: Timer | null = null
 
   constructor(ports: CallPorts, exchange: Exchange, rules: ChoiceRules, caller: { isWaiting(): boolean; onChosen(): void }) {
@@ -51,9 +54,15 @@ export class MemberChoice {
     return this.#chosen
   }
 
+  /** Whether a search has lasted too long for a group that serves. */
+  get isDown(): boolean {
+    return this.#ports.clock.now() > this.#searchedSinceMs + DOWN_AFTER_MS
+  }
+
   /** Asks the members again and again, until one serves or no call waits. */
   search(pauseMs: number = FIRST_PAUSE_MS): void {
     if (this.#timer !== null || this.chosen !== null || !this.#caller.isWaiting()) return
+    this.#searchedSinceMs = Math.min(this.#searchedSinceMs, this.#ports.clock.now())
     this.#ask()
     this.#timer = this.#ports.clock.setTimer(pauseMs, () => {
       this.#timer = null
@@ -98,6 +107,7 @@ export class MemberChoice {
 
   #choose(target: Target): void {
     this.#chosen = target
+    this.#searchedSinceMs = Infinity
     this.lastError = null
     this.#caller.onChosen()
   }
