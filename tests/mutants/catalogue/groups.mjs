@@ -5,7 +5,7 @@ export const groups = [
   {
     key: 'MG1',
     title: 'the members of a restored group start with its configuration, so those without the state can elect a leader',
-    patches: [['raft/groups/group-list', 'this.#add(command, []);', 'this.#add(command, command.members);']],
+    patches: [['raft/groups/group-list', '{ founders: [], ...', '{ founders: command.members, ...']],
     swarm: ['groups'],
   },
   {
@@ -54,5 +54,19 @@ export const groups = [
       ['raft/groups/recovery-plan', 'survivors.flatMap((host) => host.copies', 'survivors.slice(0, 1).flatMap((host) => host.copies'],
     ],
     swarm: ['groups'],
+  },
+  {
+    key: 'MG9',
+    title: "a host's client reports a command's unknown outcome as a refusal",
+    patches: [['raft/groups/calls/dispatcher', "error.family === 'refused' || !isCommand(request)", 'true']],
+    swarm: ['groups'],
+    tests: ['packages/raft/src/groups'],
+  },
+  {
+    key: 'MG10',
+    title: "a host's client follows its name to a group that was created after a deletion",
+    patches: [['raft/groups/calls/group-client', 'this.#firstId === null || this.#firstId === firstIdOf(group)', 'true']],
+    swarm: ['groups'],
+    tests: ['packages/raft/src/groups'],
   },
 ]

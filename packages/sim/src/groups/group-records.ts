@@ -1,5 +1,6 @@
 /** What each group has applied and acknowledged, by the group's id, and the state machine that reports to these records. */
 import { type AppliedCommand, formatId, type StateMachine } from '@balsa/raft'
+import type { ListedGroup } from '@balsa/raft/internal'
 import { Violation } from '../world/violation.js'
 import type { World } from '../world/world.js'
 
@@ -11,10 +12,18 @@ export async function* chunksOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes
 }
 
+/** As a query, it asks for the length plus this number times the group's position among the records. */
+export const WITH_SERIAL = 1_000_000
+
+type Listed = Pick<ListedGroup, 'id' | 'name' | 'founders' | 'firstId'>
+
 /** One group from its creation or restore to its deletion. Every command is a number that no other command has. */
 export class GroupRecord {
   readonly name: string
   readonly isRestored: boolean
+  /** The id of the first group of those that restores have replaced. */
+  firstId: number
+  readonly serial: number
   /** The longest state that a member has had. */
   readonly applied: number[] = []
   /** The length of the longest state that a client has seen. */
@@ -25,11 +34,13 @@ export class GroupRecord {
   readonly #records: GroupRecords
   readonly #id: number
 
-  constructor(records: GroupRecords, id: number, name: string, isRestored: boolean) {
+  constructor(records: GroupRecords, { id, name, founders }: Listed) {
     this.#records = records
     this.#id = id
     this.name = name
-    this.isRestored = isRestored
+    this.isRestored = founders.length === 0
+    this.firstId = id
+    this.serial = records.byId.size
   }
 
   violate(check: string, message: string): void {
@@ -44,7 +55,9 @@ export class GroupRecord {
     }
     if (this.isRestored && position === 0) this.violate('group-keeps-writes', 'applies a command without the state of its backup')
     if (this.applied.includes(command)) this.violate('group-keeps-writes', `applies the command ${command} twice`)
-    else if (!this.proposed.has(command)) this.violate('deleted-group-stays-gone', `applies the command ${command} of another group`)
+    else if (!this.proposed.has(command) && this.#records.routed.get(command) !== this.name)
+      this.violate('deleted-group-stays-gone', `applies the command ${command}, which was refused, or is of another group`)
+    this.#records.routed.delete(command)
     this.applied.push(command)
   }
 
@@ -69,6 +82,8 @@ export class GroupRecords {
   readonly byId = new Map<number, GroupRecord>()
   /** The states that were given to `restore`, by their last number. */
   readonly backups = new Map<number, readonly number[]>()
+  /** The commands of `host.client` that were neither applied nor refused, with the names of their groups. */
+  readonly routed = new Map<number, string>()
   /** The share of new members whose state machines fail in `restore`. */
   restoreFailureRate = 0
   /** For each member that has opened: whether its machine is to fail in `restore`. False once it has held a state. */
@@ -84,8 +99,15 @@ export class GroupRecords {
     return ++this.#numbers
   }
 
-  of({ id, name, founders }: { readonly id: number; readonly name: string; readonly founders: readonly unknown[] }): GroupRecord {
-    return this.byId.getOrInsertComputed(id, () => new GroupRecord(this, id, name, founders.length === 0))
+  of(group: Listed): GroupRecord {
+    const record = this.byId.getOrInsertComputed(group.id, () => new GroupRecord(this, group))
+    // A restored group opens before the list records which one it replaces.
+    record.firstId = group.firstId ?? record.firstId
+    return record
+  }
+
+  violate(message: string): void {
+    this.world.fail(new Violation('group-keeps-writes', message))
   }
 
   /** Returns a backup of the name's latest state. A number of its own at the end identifies it. */
@@ -121,8 +143,8 @@ export class ListMachine implements StateMachine<number, unknown, number> {
     })
   }
 
-  query(): number {
-    return this.#state.length
+  query(query: unknown): number {
+    return this.#state.length + (query === WITH_SERIAL ? query * this.#record.serial : 0)
   }
 
   snapshot(): AsyncIterable<Uint8Array> {

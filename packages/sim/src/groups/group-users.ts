@@ -4,6 +4,7 @@ import { Violation } from '../world/violation.js'
 import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { chunksOf, encodeNumbers, type GroupRecords } from './group-records.js'
+import { RoutedUsers } from './routed-users.js'
 import { FAILING, SimHost } from './sim-host.js'
 
 const NAMES: readonly string[] = ['a', 'b', 'c']
@@ -39,7 +40,11 @@ export class GroupUsers {
     const random = this.#random
     const timeoutMs = (): number => random.pick([30, 300, 2000, 5000])
     const client = (name: string) => (host: SimHost) => this[random.bool(0.6) ? 'write' : 'read'](host, name, random.pick([300, 2000]))
+    const routed = new RoutedUsers(this.#records)
+    const routedClient = (name: string) => (host: SimHost) =>
+      routed[random.bool(0.6) ? 'write' : 'read'](host, name, random.pick([300, 8000]))
     await Promise.all([
+      ...[...NAMES, ...NAMES].map((name) => this.#repeat(200, routedClient(name))),
       ...[...NAMES, ...NAMES, FAILING].map((name) => this.#repeat(200, client(name))),
       ...NAMES.map((name) => this.#repeat(random.pick([50, 500, 2000]), (host) => this.#operate(host, name, timeoutMs()))),
     ])

@@ -9,6 +9,7 @@ it('hosts keep their groups through faults, moves, restores, deletions and chang
     'group created again',
     'group moved',
     'group restored',
+    'group written on a host without a member',
     'host removed',
     'host lost its disk',
     'machine failed in restore',

@@ -3,7 +3,7 @@
  * host, which may never start, and remove one or lose its disk. New members' machines may fail in `restore`. At the end, a host may return
  * with an old directory, or most hosts may be lost (host-disasters.ts). Besides Raft's invariants for the list of groups, it checks:
  *
- *  - `group-keeps-writes` and `deleted-group-stays-gone`, at each command and response (group-records.ts).
+ *  - `group-keeps-writes` and `deleted-group-stays-gone`, at each command and response (group-records.ts, routed-users.ts).
  *  - `votes-only-with-state`: a member whose machine has yet to restore the state has no vote (sim-host.ts).
  *  - `placed-on-joined-hosts`: a group that is created without `hosts` has no member on a host that has never started.
  *  - `recovery-keeps-groups`: a recovery brings back each group that has a member on a survivor, and names the others.
