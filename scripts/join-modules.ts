@@ -11,7 +11,8 @@ export const NO_MODULE_COMMENTS = { attachDebugInfo: 'none' } as const
 export const OUTPUT: OutputOptions = {
   format: 'esm',
   comments: { jsdoc: false },
-  minify: { compress: true, mangle: false, codegen: false },
+  // The minifier moves a function that has one caller into that caller, which then creates a closure at each call.
+  minify: false,
 }
 
 /**
