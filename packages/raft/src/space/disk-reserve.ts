@@ -17,6 +17,19 @@ export interface ReservePorts {
   readonly random: Random
 }
 
+/** The reserve holds random data, because a compressing file system would allocate nothing for zeros. */
+function noiseOf(bytes: number, random: Random): ArrayBuffer {
+  const words = Math.ceil(bytes / 4)
+  const noise = new Int32Array(words)
+  // Marsaglia's xorshift. It needs no call, which would be slow in a loop that runs too seldom to be fully optimized.
+  for (let at = 0, word = (random.next() * 2 ** 32) | 1; at < words; at++) {
+    word ^= word << 13
+    word ^= word >>> 17
+    noise[at] = word ^= word << 5
+  }
+  return noise.buffer
+}
+
 /**
  * Changes the size of the reserve, or deletes it for 0 bytes. If it cannot grow, it returns to `heldBytes`, the size that its owner counts.
  * The owner never spends a reserve that it does not count.
@@ -30,17 +43,14 @@ export async function resizeReserve(
   const path = `${directory}/${NAME}`
   const exists = await fileSystem.exists(path)
   if (bytes === 0) return exists ? fileSystem.remove(path) : undefined
-  // Write random data, because a compressing file system would allocate nothing for zeros.
-  const noise = new Uint32Array(Math.ceil(Math.min(CHUNK_BYTES, bytes) / 4))
-  let word = Math.floor(random.next() * 2 ** 32)
-  for (let at = 0; at < noise.length; at++) noise[at] = word = Math.imul(word, 1_664_525) + 1_013_904_223
+  const noise = noiseOf(Math.min(CHUNK_BYTES, bytes), random)
   const handle = await fileSystem.open(path, exists ? 'readwrite' : 'create')
   let size: number | undefined
   try {
     size = await handle.size()
     if (size > bytes) await handle.truncate(bytes)
     for (let position = size; position < bytes && !isCancelled(); position += CHUNK_BYTES) {
-      handle.write(position, new Uint8Array(noise.buffer, 0, Math.min(CHUNK_BYTES, bytes - position)))
+      handle.write(position, new Uint8Array(noise, 0, Math.min(CHUNK_BYTES, bytes - position)))
       await handle.datasync()
     }
   } catch (error) {
