@@ -24,6 +24,12 @@ export function varintLength(value: number): number {
   return length
 }
 
+export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false
+  for (let at = a.length - 1; at >= 0; at--) if (a[at] !== b[at]) return false
+  return true
+}
+
 /** A growing buffer to write into. Reusable through `reset`. A number out of range throws INVALID (refused): nothing may be sent then. */
 export class ByteWriter {
   #buffer: Uint8Array
@@ -56,12 +62,12 @@ export class ByteWriter {
     return this.#buffer.subarray(start, this.#length)
   }
 
-  /** A copy of what was written. Leaves the writer empty. */
-  take(): Uint8Array {
+  /** A copy of what was written. Leaves the writer empty. A short copy uses `memory`, which must have its length. */
+  take(memory?: Uint8Array): Uint8Array {
     const length = this.#length
     this.#length = 0
     if (length > SHORT_BYTES) return this.#buffer.slice(0, length)
-    const copy = new Uint8Array(length)
+    const copy = memory ?? new Uint8Array(length)
     const buffer = this.#buffer
     for (let at = 0; at < length; at++) copy[at] = buffer[at] ?? 0
     return copy

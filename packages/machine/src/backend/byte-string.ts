@@ -4,6 +4,8 @@
  */
 export type ByteString = string
 
+export { bytesEqual } from '@balsa/util/internal'
+
 /** The most arguments per `fromCharCode` call, since they go on the stack. A key may be huge: it is converted before it is validated. */
 const MAX_ARGUMENTS = 16 * 1024
 const LONGEST_SPREAD = 64
@@ -29,12 +31,6 @@ export function keyFromString(text: ByteString): Uint8Array {
   const key = new Uint8Array(text.length)
   for (let at = 0; at < key.length; at++) key[at] = text.charCodeAt(at)
   return key
-}
-
-export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false
-  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false
-  return true
 }
 
 /** Compares in memcmp order. */

@@ -7,7 +7,7 @@
  * A log is always created in the data directory and then moved, so new, restored and existing members share one code path. A move claims
  * the directory, copies the segments, records the path and removes the originals. Nothing is appended until then, so it can be repeated.
  */
-import { BalsaError } from '@balsa/util/internal'
+import { bytesEqual, BalsaError } from '@balsa/util/internal'
 import type { FileSystem } from '../ports/file-system.js'
 import { formatId } from '../base/types.js'
 import { withFile } from '../ports/with-file.js'
@@ -94,7 +94,7 @@ async function copySegment(fileSystem: FileSystem, from: string, to: string, nam
   const bytes = await readFile(fileSystem, `${from}/${name}`)
   if (!(await fileSystem.exists(`${to}/${name}`))) return replaceFile(fileSystem, to, name, bytes)
   const copy = await readFile(fileSystem, `${to}/${name}`)
-  if (copy.length === bytes.length && copy.every((byte, at) => byte === bytes[at])) return
+  if (bytesEqual(copy, bytes)) return
   throw new BalsaError('DATA_DIRECTORY', `${from} and ${to} hold different versions of ${name}`, {
     hint: 'One of them is an older copy. Keep the segments that the member wrote last and move the others away.',
   })

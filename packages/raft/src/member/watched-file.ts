@@ -1,4 +1,5 @@
 /** Tracks the expected contents of one file in use, and rebuilds the file. file-watch.ts decides when. */
+import { bytesEqual } from '@balsa/util/internal'
 import { syncOrFail } from '../log/spare-pool.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { withFile } from '../ports/with-file.js'
@@ -183,7 +184,7 @@ export class WatchedFile {
     const extents = contents === null ? [...this.#samples.filter(({ length }) => length > 0), ...recent] : [extentOf(0, contents)]
     const differs = ({ position, bytes }: Extent): boolean => {
       const found = held.read(position, bytes.length)
-      return found !== null && !bytes.every((byte, at) => byte === found[at])
+      return found !== null && !bytesEqual(bytes, found)
     }
     const isChanged = status.size < this.#size || (contents !== null && status.size > this.#size) || extents.some(differs)
     if (isChanged || this.#isLost) return 'cut or overwritten'

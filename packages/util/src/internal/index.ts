@@ -1,6 +1,6 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { type AbortSignalLike, offAbort, onAbort } from '../abort-listeners.js'
-export { ByteReader, ByteWriter, varintLength } from '../bytes.js'
+export { ByteReader, ByteWriter, bytesEqual, varintLength } from '../bytes.js'
 export { CallMap } from '../call-map.js'
 export { parseDuration } from '../duration.js'
 export {
@@ -21,4 +21,5 @@ export { checkAgainst, checkOptions, type OptionKind, type OptionKinds, optionsR
 export { codeOf } from '../is-error.js'
 export { nearest } from '../nearest.js'
 export { NumberMap } from '../number-map.js'
+export { Slab } from '../slab.js'
 export { type CodeIn, everyOf } from '../unions.js'
