@@ -10,7 +10,7 @@
  * revision. From cluster version 8, a put that keeps the value counts as an append of nothing.
  */
 import { BalsaError } from '@balsa/raft'
-import { ByteReader, varintLength } from '@balsa/util/internal'
+import { ByteReader, Slab, varintLength } from '@balsa/util/internal'
 import type { TableEntry, WriteBatch } from '../backend/backend.js'
 import type { HeadBuffer } from '../backend/sharing-batch.js'
 import type { KeyRecord } from '../model/key-record.js'
@@ -79,25 +79,8 @@ function putHead(bytes: Uint8Array, head: RecordHead, flags: number): number {
   return at
 }
 
-/**
- * Small records share a slab, because a separate allocation costs more than the record. Slabs are small, because one lives as long as any
- * record in it.
- */
-const CHUNK_BYTES = 4096
-const LARGE_RECORD_BYTES = 1024
-let chunk = EMPTY
-let chunkUsed = 0
-
-function allocate(bytes: number): Uint8Array {
-  if (bytes > LARGE_RECORD_BYTES) return new Uint8Array(bytes)
-  if (chunkUsed + bytes > chunk.length) {
-    chunk = new Uint8Array(CHUNK_BYTES)
-    chunkUsed = 0
-  }
-  const space = chunk.subarray(chunkUsed, chunkUsed + bytes)
-  chunkUsed += bytes
-  return space
-}
+/** Its buffers are small, because one lives as long as any record in it. */
+const records = new Slab(4096, 1024)
 
 /**
  * Encodes a record whose value is `value` followed by `more`. To use a batch's scratch buffer, pass the batch as `onlyFor`; the record must
@@ -105,7 +88,7 @@ function allocate(bytes: number): Uint8Array {
  */
 export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Array = EMPTY, onlyFor: WriteBatch | null = null): Uint8Array {
   const length = headBytes(head) + value.length + more.length
-  const bytes = onlyFor?.scratch?.(length) ?? allocate(length)
+  const bytes = onlyFor?.scratch?.(length) ?? records.allocate(length)
   const at = putHead(bytes, head, 0)
   bytes.set(value, at)
   if (more.length > 0) bytes.set(more, at + value.length)
@@ -114,7 +97,7 @@ export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Arr
 
 /** Encodes a version without its value, whose bytes a later version holds. */
 export function encodePrefix(head: RecordHead, valueBytes: number): Uint8Array {
-  const bytes = allocate(headBytes(head) + varintLength(valueBytes))
+  const bytes = records.allocate(headBytes(head) + varintLength(valueBytes))
   putVarint(bytes, putHead(bytes, head, Flag.prefix), valueBytes)
   return bytes
 }
