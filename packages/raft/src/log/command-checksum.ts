@@ -31,10 +31,14 @@ function multiply(a: number, b: number): number {
   return product
 }
 
+/** x^8, x^16, x^32 and so on: the factor for each bit of a length in bytes. */
+const FACTORS = new Int32Array(32)
+for (let bit = 0, factor = 0x0080_0000; bit < FACTORS.length; bit++, factor = multiply(factor, factor)) FACTORS[bit] = factor
+
 /** Returns the CRC-32 of two concatenated byte strings, given the CRC-32 of each. Each appended byte multiplies `first` by x^8. */
 export function joinChecksums(first: number, second: number, secondBytes: number): number {
   let shifted = first
-  for (let rest = secondBytes, factor = 0x0080_0000; rest > 0; rest >>>= 1, factor = multiply(factor, factor))
-    if ((rest & 1) === 1) shifted = multiply(shifted, factor)
+  for (let rest = secondBytes, bit = 0; rest > 0; rest >>>= 1, bit++)
+    if ((rest & 1) === 1) shifted = multiply(shifted, FACTORS[bit] as number)
   return (shifted ^ second) >>> 0
 }
