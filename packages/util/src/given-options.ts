@@ -25,7 +25,8 @@ export function optionsRefusal(call: string, given: unknown, kinds: Kinds, code:
 
 function faultIn(given: unknown, kinds: Kinds): string | null {
   if (typeof given !== 'object' || given === null) return `options must be an object, not ${typeName(given)}`
-  for (const name of Object.keys(given)) {
+  for (const name in given) {
+    if (!Object.hasOwn(given, name)) continue
     if (!Object.hasOwn(kinds, name)) {
       const meant = nearest(name, Object.keys(kinds))
       return `unknown option ${name.slice(0, 100)}${meant === null ? '' : `: did you mean ${meant}?`}`

@@ -16,16 +16,20 @@ const CONTEXT_KEYS: readonly unknown[] = ['context_frame', 'kAsyncLocalStorageCo
 const EMPTY = new AsyncResource(TYPE)
 for (const key of Object.getOwnPropertySymbols(EMPTY)) if (CONTEXT_KEYS.includes(key.description)) Reflect.set(EMPTY, key, undefined)
 
-type Callable = (...args: never[]) => unknown
+type Callable<Value = unknown> = (...args: never[]) => Value
 
 let mayEnterScopes = true
 
+const NO_ARGUMENTS: readonly unknown[] = []
+const newResource = (): AsyncResource => new AsyncResource(TYPE)
+
 /** Each call gets a resource of its own, or its `enterWith` would change the context of later calls. */
-const runIn = <Value>(context: AsyncResource, run: () => Value): Value =>
-  mayEnterScopes ? context.runInAsyncScope(() => new AsyncResource(TYPE).runInAsyncScope(run)) : run()
+const runIn = <Value>(context: AsyncResource, run: Callable<Value>, self: unknown, args: readonly unknown[]): Value =>
+  mayEnterScopes ? context.runInAsyncScope(newResource).runInAsyncScope(run as () => Value, self, ...args) : Reflect.apply(run, self, args)
 
 /** Calls `run` in an empty context, which the timers, sockets and promises that it creates inherit. */
-export const outsideContext = <Value>(run: () => Value): Value => (ownsProcess() ? run() : runIn(EMPTY, run))
+export const outsideContext = <Value>(run: Callable<Value>, self?: unknown, args = NO_ARGUMENTS): Value =>
+  ownsProcess() ? Reflect.apply(run, self, args) : runIn(EMPTY, run, self, args)
 
 /** Calls one of Node's scheduling functions in the empty context. They run no other code, so they need no resource of their own. */
 export const scheduleOutside = <Value>(schedule: (callback: () => void) => Value, callback: () => void): Value =>
@@ -51,7 +55,7 @@ export function bindContext<Value>(value: Value): Value {
   if (typeof value !== 'function') return value
   const context = new AsyncResource(TYPE)
   return new Proxy(value as Value & Callable, {
-    apply: (target, self, args) => runIn(context, (): unknown => Reflect.apply(target, self, args)),
+    apply: (target, self, args) => runIn(context, target, self, args),
     // A getter runs on the original, which has its private fields. ArkType's schemas are functions with such getters.
     get: (target, name): unknown => Reflect.get(target, name),
   })

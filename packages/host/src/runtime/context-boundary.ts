@@ -76,6 +76,7 @@ const STORE: Rules = {
 
 const REPLICA: Rules = { ...rulesFor(['propose', 'read', 'readWithAge', 'readIndex'], onReplica), query: { staysInContext: true } }
 
+const isFunction = (value: unknown): boolean => typeof value === 'function'
 const isObject = (value: unknown): value is Methods => typeof value === 'object' && value !== null
 
 /** Binds a function, or returns a copy of an options object whose functions are bound. */
@@ -108,9 +109,9 @@ function guardedMethod(object: Methods, name: string | symbol, rule: Rule): Meth
     if (isOnlyTraced) return ownCall(object, holder[name], given)
     // A run is traced inside its handler's context, so that the handler sees the context that a subscriber enters.
     const unbound = jobsOf === undefined ? given : tracedHandlers(given, String(jobsOf(object, given)))
-    const args = unbound.map(bindsOptions ? bindOptions : bindContext)
-    const call = (): unknown => Reflect.apply(holder[name] as Method, object, args)
-    const result = staysInContext ? call() : outsideContext(call)
+    const args = bindsOptions ? unbound.map(bindOptions) : unbound.some(isFunction) ? unbound.map(bindContext) : unbound
+    const method = holder[name] as Method
+    const result = staysInContext ? Reflect.apply(method, object, args) : outsideContext(method, object, args)
     return returns === undefined ? result : guard(result, returns())
   }
   const run = isUpdate ? (given: unknown[]): unknown => withCallingFunction(() => guarded(given.map(traced))) : guarded

@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers'
+import { Fifo } from '@balsa/util/internal'
 import { scheduleOutside } from './async-context.js'
 
 /**
@@ -15,7 +16,7 @@ export class DeferredWork {
   readonly #now: () => number
   /** Runs the callback in the next iteration. */
   readonly #schedule: (callback: () => void) => void
-  readonly #waiting: (() => void)[] = []
+  readonly #waiting = new Fifo<() => void>()
   /** The calls of `#run` that remain in this iteration. There is always exactly one scheduled call per waiting task. */
   #left = 0
   #startMs = 0
