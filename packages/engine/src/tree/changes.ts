@@ -8,7 +8,7 @@ export class TableChanges {
   /** Bytes appended to value segments. */
   valueBytes = 0
   /** The change in live value bytes, by segment id. */
-  readonly #liveValues = new Map<number, number>()
+  readonly #liveValues = new Map<number, { bytes: number }>()
   /** Nodes that were replaced by copies. An earlier checkpoint may not have written them yet, so their bytes are released in `settle`. */
   #replaced: NodeLink[] = []
 
@@ -17,7 +17,9 @@ export class TableChanges {
   }
 
   countValue(segment: number, bytes: number): void {
-    this.#liveValues.set(segment, (this.#liveValues.get(segment) ?? 0) + bytes)
+    const change = this.#liveValues.get(segment)
+    if (change === undefined) this.#liveValues.set(segment, { bytes })
+    else change.bytes += bytes
   }
 
   replaced(link: NodeLink): void {
@@ -27,13 +29,13 @@ export class TableChanges {
   absorb(other: TableChanges): void {
     this.nodeBytes += other.nodeBytes
     this.valueBytes += other.valueBytes
-    for (const [segment, bytes] of other.#liveValues) this.countValue(segment, bytes)
+    for (const [segment, { bytes }] of other.#liveValues) this.countValue(segment, bytes)
     this.#replaced = this.#replaced.concat(other.#replaced)
   }
 
   /** Updates the live bytes of the segments. All earlier checkpoints must have written their nodes. */
   settle(nodes: NodeStore): void {
-    for (const [segment, bytes] of this.#liveValues) if (bytes !== 0) nodes.segments.get(segment).liveBytes += bytes
+    for (const [segment, { bytes }] of this.#liveValues) if (bytes !== 0) nodes.segments.get(segment).liveBytes += bytes
     for (const link of this.#replaced.splice(0)) {
       if (!link.isWritten) continue
       nodes.segments.get(link.segment).liveBytes -= link.storedBytes

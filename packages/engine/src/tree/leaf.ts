@@ -85,15 +85,18 @@ export class Leaf {
     let matched = Math.max(0, sharedBefore)
     let same = 0
     position.isFound = false
-    for (; at < length; at += HEADER_BYTES + view.getUint16(at + 2, true) + view.getUint16(at + 4, true), index++) {
-      same = view.getUint16(at, true)
+    for (let suffix = 0; at < length; at += HEADER_BYTES + suffix + view.getUint16(at + 4, true), index++) {
+      const lengths = view.getInt32(at, true)
+      same = lengths & 0xffff
+      suffix = lengths >>> 16
       if (same > matched) continue
       if (same < matched) break
       const base = at + HEADER_BYTES - same
-      const entryLength = same + u16At(bytes, at + 2)
+      const entryLength = same + suffix
       const shortest = Math.min(entryLength, key.length)
-      while (same < shortest && bytes[base + same] === key.charCodeAt(same)) same++
-      const order = same < shortest ? (bytes[base + same] as number) - key.charCodeAt(same) : entryLength - key.length
+      let order = 0
+      while (same < shortest && (order = (bytes[base + same] as number) - key.charCodeAt(same)) === 0) same++
+      if (order === 0) order = entryLength - key.length
       position.isFound = order === 0
       if (order >= 0) break
       matched = same
@@ -158,6 +161,7 @@ export class Leaf {
   /** Changes the length of a cell, preserving its leading bytes. */
   resizeCell(at: number, cellBytes: number): void {
     invariant(cellBytes <= MAX_CELL_BYTES, 'a cell fits its length field')
+    if (cellBytes === u16At(this.bytes, at + 4)) return
     this.#splice(this.cellStart(at), u16At(this.bytes, at + 4), cellBytes)
     setU16(this.bytes, at + 4, cellBytes)
   }
