@@ -49,10 +49,12 @@ export class FullDisk {
   unblockSoon(): void {
     if (!this.#staysFull || this.#isUnblockDue) return
     this.#isUnblockDue = true
-    this.#environment.clock.defer(() => {
-      this.#isUnblockDue = false
-      this.#unblock()
-    })
+    this.#environment.clock.defer(this.#unblockDue)
+  }
+
+  readonly #unblockDue = (): void => {
+    this.#isUnblockDue = false
+    this.#unblock()
   }
 
   #unblock(): void {

@@ -101,8 +101,8 @@ function drop<Item extends Numbered>(lists: Lists<Item>, name: string, item: Ite
 
 /** How many of the items, which are in call order, have a lower id. */
 export function countBefore(items: readonly Numbered[], id: number): number {
-  let [low, high] = [0, items.length]
-  while (low < high) {
+  let low = 0
+  for (let high = items.length; low < high;) {
     const middle = (low + high) >>> 1
     if ((items[middle] as Numbered).id < id) low = middle + 1
     else high = middle
@@ -132,7 +132,7 @@ export function latestOf<Item extends Numbered>(items: readonly (Item | undefine
 /** Returns false if the item is not among the items. */
 export function removeFrom(items: Numbered[], item: Numbered): boolean {
   const at = countBefore(items, item.id)
-  if (items.at(at)?.id !== item.id) return false
+  if (at === items.length || items[at]?.id !== item.id) return false
   // Unlike `shift`, `pop` keeps the memory of an array that it empties.
   if (at === items.length - 1) items.pop()
   else if (at === 0) items.shift()

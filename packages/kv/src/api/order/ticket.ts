@@ -222,7 +222,7 @@ export class Ticket {
   }
 
   #enter(phase: Phase): void {
-    invariant(NEXT_PHASES[this.#phase].includes(phase), 'a ticket follows its phases', { from: this.#phase, to: phase })
+    if (!NEXT_PHASES[this.#phase].includes(phase)) invariant(false, 'a ticket follows its phases', { from: this.#phase, to: phase })
     this.#phase = phase
   }
 }
