@@ -141,7 +141,7 @@ const reading: Readonly<Record<string, Check>> = {
     for (const [at, bytes] of expected.entries())
       assert(bytesEqual(backend.get('current', `k${at}`) ?? Uint8Array.of(255), bytes), `a value of ${bytes.length} bytes is unchanged`)
   },
-  'peek returns the same as get, and its bytes survive a put': async ({ backend }) => {
+  'the bytes from get survive a put': async ({ backend }) => {
     backend.write(1, (batch) => ['old', 'gone'].forEach((key) => batch.put('current', key, value(key))))
     await backend.flush()
     backend.write(2, (batch) => {
@@ -149,7 +149,7 @@ const reading: Readonly<Record<string, Check>> = {
       batch.delete('current', 'gone')
       for (const key of ['old', 'new', 'gone', 'never']) {
         const found = batch.get('current', key)
-        const seen = batch.peek === undefined ? found : batch.peek('current', key)
+        const seen = found?.slice()
         batch.put('current', key, batch.scratch?.(3)?.fill(1) ?? value('any'))
         assert(
           found === undefined ? seen === undefined : seen !== undefined && bytesEqual(seen, found),

@@ -34,7 +34,7 @@ function costOf(command: Command, size: number): number {
 
 it.each<[string, number, Command]>([
   ['a put', 3, put('other')],
-  ['an expiring put', 10, { ...put('k5'), ttlMs: 60_000 }],
+  ['an expiring put', 9, { ...put('k5'), ttlMs: 60_000 }],
   ['a renewal', 5, { type: 'leaseKeepAlive', stamp: null, lease: 5n }],
   ['a lock', 9, lock(9999n)],
   ['a release', 11, { type: 'leaseRevoke', stamp: null, lease: 5n }],

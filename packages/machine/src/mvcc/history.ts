@@ -21,8 +21,6 @@ const MAX_BLOCK_BYTES = 4064
 /** The maximum number of events per block. A history with a small revision limit uses fewer, because it is compacted in whole blocks. */
 const FULL_BLOCK_EVENTS = 32
 const BLOCKS_OF_SHORT_HISTORY = 8
-/** Backend memory is requested for many blocks at once, because the backend has to track each allocation. */
-const ALLOCATION_BYTES = 64 * 1024
 /** A reusable buffer that encodes one event for a SharingBatch: a key, a few numbers, and at most a record without its value. */
 const eventBytes = new Uint8Array(MAX_KEY_BYTES + 256)
 
@@ -54,12 +52,6 @@ export class EventFinder {
 
   constructor(tables: TableReader) {
     this.#tables = tables
-  }
-
-  /** Clears the cache. Call it when the state has been replaced. */
-  forget(): void {
-    this.#remembered.clear()
-    this.#bytes = 0
   }
 
   /** Returns a cursor at the event, or undefined if there is no such event. The cursor is valid only until the next call. */
@@ -142,6 +134,7 @@ function putName(bytes: Uint8Array, start: number, name: ByteString): number {
  */
 export class HistoryEnd {
   #key: ByteString = ''
+  #firstRevision = 0
   /** A buffer whose first `#length` bytes are the block. */
   #bytes: Uint8Array
   #length: number
@@ -159,6 +152,7 @@ export class HistoryEnd {
     this.summaries = new BlockSummaries(last?.key ?? '')
     if (last === undefined) return
     this.#key = last.key
+    this.#firstRevision = revisionOf(last.key)
     const block = new HistoryBlock(last.key, last.value)
     while (block.next()) this.#events += 1
   }
@@ -184,14 +178,14 @@ export class HistoryEnd {
     const supersededBytes = currentBytes ?? superseded?.length ?? 0
     const recordBytes = superseded === undefined ? 0 : varintLength(supersededBytes) + supersededBytes
     const rest = varintLength(place) + 1 + varintLength(name.length) + name.length + recordBytes
-    const sinceBegin = revision - revisionOf(this.#key)
+    const sinceBegin = revision - this.#firstRevision
     const isFirst = this.#needsNewBlock(varintLength(sinceBegin) + rest)
     if (isFirst) this.#begin(batch, historyKey(revision, place))
     const delta = isFirst ? 0 : sinceBegin
     const length = varintLength(delta) + rest
     const sharing = isSharing(batch) ? batch : null
     const isShared = sharing !== null && currentBytes !== undefined
-    if (sharing === null) this.#reserve(batch, length)
+    if (sharing === null) this.#reserve(length)
     const bytes = sharing === null ? this.#bytes : eventBytes
     let at = putVarint(bytes, sharing === null ? this.#length : 0, delta)
     at = putVarint(bytes, at, place)
@@ -216,7 +210,7 @@ export class HistoryEnd {
 
   /** Removes the records superseded at or before `revision`. Returns the bytes freed. */
   shorten(batch: WriteBatch, revision: number): number {
-    if (this.#key === '' || revisionOf(this.#key) > revision) return 0
+    if (this.#key === '' || this.#firstRevision > revision) return 0
     this.flush(batch)
     const freed = this.summaries.shorten(batch, this, revision)
     if (freed > 0) this.#bytes = batch.get('history', this.#key) ?? this.#bytes
@@ -233,15 +227,16 @@ export class HistoryEnd {
     this.flush(batch)
     this.summaries.begin(key, this.#length)
     this.#key = key
+    this.#firstRevision = revisionOf(key)
     this.#bytes = this.#bytes.subarray(this.#length)
     this.#length = 0
     this.#events = 0
   }
 
-  #reserve(batch: WriteBatch, bytes: number): void {
+  #reserve(bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#bytes.length) return
-    const larger = batch.memory?.(Math.max(needed, ALLOCATION_BYTES), this.#bytes) ?? new Uint8Array(Math.max(needed, MAX_BLOCK_BYTES))
+    const larger = new Uint8Array(Math.max(needed, MAX_BLOCK_BYTES))
     larger.set(this.#bytes.subarray(0, this.#length))
     this.#bytes = larger
   }

@@ -20,6 +20,8 @@ const NAMED_VERSIONS = 16
 /** The append chain that a write continues. A version without one begins it. */
 const chainOf = ({ chain, modRevision }: StoredHead): number => (chain === 0 ? modRevision : chain)
 
+type Imported = Pick<RecordHead, 'createRevision' | 'version'>
+
 export interface Written {
   readonly record: RecordHead
   readonly valueBytes: number
@@ -72,19 +74,23 @@ export class VersionWriter {
   }
 
   /** Writes a new version of the key. `imported` overrides the create revision and version that would follow from the previous one. */
-  put(
-    key: ByteString,
-    value: Uint8Array,
-    lease: bigint,
-    withStored = false,
-    imported?: Pick<RecordHead, 'createRevision' | 'version'>,
-  ): Written {
-    const old = this.#lookUp(key, withStored)
+  put(key: ByteString, value: Uint8Array, lease: bigint, withStored = false, imported?: Imported): Written {
+    return this.replace(key, this.find(key, withStored), value, lease, withStored, imported)
+  }
+
+  /** Like `find`, but the first `length` bytes of `stored` are the whole record. */
+  findWhole(key: ByteString): Removed | undefined {
+    const old = this.find(key)
+    return old?.stored === sharedHead.bytes && sharedHead.length < old.length ? this.find(key, true) : old
+  }
+
+  /** Like `put`, for a caller that has the result of `find`. No other key may have been read or changed since. */
+  replace(key: ByteString, old: Removed | undefined, value: Uint8Array, lease: bigint, withStored = false, imported?: Imported): Written {
     const previous = old?.previous
     const stored = old?.stored
     const next = this.#head(previous, lease, 0)
     const head = imported === undefined ? next : { ...next, createRevision: imported.createRevision, version: imported.version }
-    // Move the old version to the history first: the delete in `leaseKeys` below invalidates the bytes from `peek`.
+    // Move the old version to the history first, because a SharingBatch takes it from `current`.
     this.#supersede(key, head, old)
     const bytes = this.#encode(head, value, EMPTY)
     this.#write(key, bytes, value.length, lease, previous)
@@ -111,7 +117,7 @@ export class VersionWriter {
   keepValue(key: ByteString, lease: bigint, withStored: boolean): Written {
     if (!this.#hasKeptValues) return this.put(key, this.reader.current(key)?.value ?? EMPTY, lease, withStored)
     const batch = this.#batch
-    const old = this.#lookUp(key, withStored || !isSharing(batch))
+    const old = this.find(key, withStored || !isSharing(batch))
     invariant(old !== undefined, 'a key whose value is kept exists')
     const { previous, stored, length } = old
     const head = this.#head(previous, lease, chainOf(previous))
@@ -134,20 +140,11 @@ export class VersionWriter {
 
   /** Returns the deleted version, or undefined if the key did not exist. Pass `expiry` unless the key is deleted because it has expired. */
   remove(key: ByteString, withStored = false, expiry: { hides(lease: bigint): boolean } | null = null): Removed | undefined {
-    let old = this.#lookUp(key, withStored)
-    let cause = 0
-    if (
-      old !== undefined &&
-      expiry !== null &&
-      isKeyLease(old.previous.lease) &&
-      hasRule(this.#counters.cluster.version, 'unexpiredDeletions')
-    ) {
-      if (!expiry.hides(old.previous.lease)) cause = EventFlag.unexpired
-      // Reading the lease has invalidated the bytes from `peek`.
-      old = this.#lookUp(key, withStored)
-    }
+    const old = this.find(key, withStored)
     if (old === undefined) return undefined
     const { previous, stored, length } = old
+    const mayBeUnexpired = expiry !== null && isKeyLease(previous.lease) && hasRule(this.#counters.cluster.version, 'unexpiredDeletions')
+    const cause = mayBeUnexpired && !expiry.hides(previous.lease) ? EventFlag.unexpired : 0
     const revision = this.#counters.revision + 1
     invariant(previous.modRevision < revision, 'no key changes twice in a revision')
     this.#journal?.record(revision, key, null, stored)
@@ -162,26 +159,21 @@ export class VersionWriter {
 
   /** The lease of a key that is about to change, or 0n. Avoids reading the value. */
   leaseOf(key: ByteString): bigint {
-    return this.#lookUp(key, false, false)?.previous.lease ?? 0n
+    return this.find(key, false, false)?.previous.lease ?? 0n
   }
 
   /** Reads the version that is about to be superseded. The value is read only if the caller, a watcher or the backend needs it. */
-  #lookUp(key: ByteString, withStored: boolean, isJournaled = this.#journal instanceof EventJournal): Removed | undefined {
+  find(key: ByteString, withStored = false, isJournaled = this.#journal instanceof EventJournal): Removed | undefined {
     const batch = this.#batch
     // The journal keeps the bytes, so they must not be a temporary view.
-    const isKept = withStored || isJournaled
-    if (!isKept && isSharing(batch)) {
+    if (!withStored && !isJournaled && isSharing(batch)) {
       const length = batch.seekHead(key, sharedHead)
       if (length === undefined) return undefined
       const { bytes } = sharedHead
       if (holdsHead(bytes, sharedHead.length)) return { previous: decodeHead(bytes, length), stored: bytes, length }
     }
-    const stored = isKept || batch.peek === undefined ? batch.get('current', key) : batch.peek('current', key)
+    const stored = batch.get('current', key)
     return stored === undefined ? undefined : { previous: decodeHead(stored), stored, length: stored.length }
-  }
-
-  emptied(from: ByteString, to: ByteString): void {
-    this.#batch.emptied?.('current', { from, to })
   }
 
   #head(previous: StoredHead | undefined, lease: bigint, chain: number): RecordHead {
