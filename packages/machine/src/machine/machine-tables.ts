@@ -46,7 +46,7 @@ export function saveSessions(batch: WriteBatch, sessions: SessionTable): void {
     if (session === null) batch.delete('sessions', key)
     else putSession(batch, session)
     for (const sequence of dropped) batch.delete('answers', key + u64Key(sequence))
-    for (const [sequence, result] of added) putAnswer(batch, key + u64Key(sequence), result)
+    for (const sequence of added.keys()) putAnswer(batch, key + u64Key(sequence), added.get(sequence) as CommandResult)
   }
 }
 

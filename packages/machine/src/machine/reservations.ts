@@ -69,10 +69,14 @@ export class Reservations {
   executed(command: Command, result: CommandResult, timeMs: number): void {
     if (command.type !== 'txn' || command.stamp === null || result.type !== 'txn') return
     const { session } = command.stamp
-    if (result.succeeded) return this.#won(session, command.txn)
-    const request = reservationOf(command.txn)
+    if (result.succeeded) this.#won(session, command.txn)
+    else this.#lost(session, command.txn, command.user, timeMs)
+  }
+
+  #lost(session: number, txn: Txn, user: Command['user'], timeMs: number): void {
+    const request = reservationOf(txn)
     if (request === null) return
-    const keys = request.keys.filter((key) => this.#ports.mayWrite(command.user, key)).map((key) => keyToString(key))
+    const keys = request.keys.filter((key) => this.#ports.mayWrite(user, key)).map((key) => keyToString(key))
     const queue = this.#on(keys, timeMs)
     // A holder that loses again, say to a plain write, keeps its position and gets no more time.
     if (keys.length === 0 || queue.some((reservation) => reservation.session === session || reservation.hasRunOut)) return

@@ -1,13 +1,15 @@
+import { NumberMap } from '@balsa/util/internal'
 import type { CommandResult } from '../model/result.js'
 
 /** How one session differs from its rows in the tables. */
 export interface SessionChange<Session> {
+  readonly id: number
   /** The live object, or null if the session has ended. */
   session: Session | null
   /** The sequence numbers of the results that are still in the tables, but no longer in memory. */
   readonly dropped: number[]
   /** The results that are in memory, but not yet in the tables. */
-  readonly added: Map<number, CommandResult>
+  readonly added: NumberMap<CommandResult>
 }
 
 /** Writing this many response bytes takes about as long as writing one row. */
@@ -19,6 +21,8 @@ const rowsOf = (responseBytes: number): number => 1 + Math.floor(responseBytes /
 export class SessionChanges<Session> {
   readonly byId = new Map<number, SessionChange<Session>>()
   #rows = 0
+  /** A batch has many writes of one session, and a Map is slow to hash an id of 53 bits. */
+  #latest: SessionChange<Session> | undefined
 
   /** The work of writing the changes, in rows. A result with large responses counts as several. */
   get rows(): number {
@@ -45,12 +49,13 @@ export class SessionChanges<Session> {
 
   /** A session is set before its results change, unless it is ending. So a new entry starts as an ended session. */
   #of(id: number): SessionChange<Session> {
-    let change = this.byId.get(id)
+    let change = this.#latest?.id === id ? this.#latest : this.byId.get(id)
     if (change === undefined) {
-      change = { session: null, dropped: [], added: new Map() }
+      change = { id, session: null, dropped: [], added: new NumberMap() }
       this.byId.set(id, change)
       this.#rows += 1
     }
+    this.#latest = change
     return change
   }
 }

@@ -2,7 +2,7 @@ import { invariant } from '@balsa/util/internal'
 import type { WriteStamp } from '../model/command.js'
 import { hasRun, hasSucceeded } from '../model/dependencies.js'
 import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN_SESSION_TTL_MS } from '../model/limits.js'
-import { type CommandResult, type RefusalCode, responseBytesOf } from '../model/result.js'
+import { type CommandResult, type RefusalCode, refused, responseBytesOf } from '../model/result.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
 import { StateHash } from '../model/state-hash.js'
 import { SessionChanges } from './session-changes.js'
@@ -64,8 +64,6 @@ const isExpired = ({ lastActiveMs, ttlMs }: SessionState, timeMs: number): boole
  * the user, which of their sessions is found would depend on whether the member had restarted.
  */
 const nameOf = ({ nonce, user }: Pick<SessionState, 'nonce' | 'user'>): string => nonce + user
-
-const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
 
 export class SessionTable {
   readonly #limits: SessionLimits
@@ -251,8 +249,8 @@ export class SessionTable {
 
   /** Whether the write must be skipped, because the session lacks a result that its stamp asks for. */
   mustSkip({ session, dependsOn, follows }: WriteStamp): boolean {
-    const resultOf = (sequence: number): CommandResult | undefined => this.#sessions.get(session)?.results.get(sequence)
-    return (dependsOn !== undefined && !hasSucceeded(resultOf(dependsOn))) || (follows !== undefined && !hasRun(resultOf(follows)))
+    if (dependsOn !== undefined && !hasSucceeded(this.#sessions.get(session)?.results.get(dependsOn))) return true
+    return follows !== undefined && !hasRun(this.#sessions.get(session)?.results.get(follows))
   }
 
   /**

@@ -13,6 +13,7 @@ import { mayJoinBatch } from './command-traits.js'
 import type { BatchCommand, Command, Expected, WriteCommand, WriteStamp } from './command-types.js'
 import { CLIENT_NONCE_BYTES, MAX_BATCH_WRITES, MAX_COMMAND_LEASES, MAX_SERIES_PUTS } from './limits.js'
 import { readRetention, writeRetention } from './retention-setting.js'
+import { stampAt } from './stamp-codec.js'
 import { readLease, readSigned, readTxn, versionOfTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
 
 export interface CommandKind<Of = Command> {
@@ -453,8 +454,7 @@ function readBatch(reader: ByteReader, stamp: WriteStamp | null): BatchCommand {
   for (let at = 0; at < length; at++) {
     const number = reader.u8('kind')
     const kind = kindNumbered(number)
-    const own = stamp === null ? null : { ...stamp, sequence: stamp.sequence + at }
-    const write = kind === undefined || kind === KINDS.batch ? null : kind.read(reader, own)
+    const write = kind === undefined || kind === KINDS.batch ? null : kind.read(reader, stamp && stampAt(stamp, at))
     if (write === null || !mayJoinBatch(write)) return reader.fail('kind', `a batch cannot hold this command of kind ${number}`)
     writes.push(write)
   }

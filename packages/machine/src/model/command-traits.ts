@@ -82,8 +82,10 @@ export const mayJoinBatch = (command: Command): command is WriteCommand => soleK
  */
 export function soleKeyOf(command: Command): Uint8Array | null {
   if (command.type === 'put' || command.type === 'increment' || command.type === 'delete') return command.key
-  if (command.type !== 'txn') return null
-  const { compares, success, failure } = command.txn
+  return command.type === 'txn' ? solePutKeyOf(command.txn) : null
+}
+
+function solePutKeyOf({ compares, success, failure }: Txn): Uint8Array | null {
   const put = compares.length <= 1 && success.length === 1 && failure.length === 0 ? success[0] : undefined
   if (put?.type !== 'put' || put.previous || (put.lease ?? 0n) !== 0n || put.queueBytes !== undefined) return null
   const isOnKey = ({ key, rangeEnd, target }: Compare): boolean => target !== 'value' && rangeEnd.length === 0 && bytesEqual(key, put.key)

@@ -65,6 +65,12 @@ const flagsOf = (stamp: StampWith<'dependsOn' | 'follows' | 'isOrdered'>): numbe
   (stamp.follows === undefined ? 0 : OPTIONS.follows.flag) |
   (stamp.isOrdered === true ? OPTIONS.isOrdered.flag : 0)
 
+/** The stamp of a batch's write number `at`. A batch has no dependencies. A literal is cheaper than a copy. */
+export function stampAt(stamp: StampWith<'dependsOn' | 'follows' | 'isOrdered'>, at: number): WriteStamp {
+  const { session, sequence, firstUnanswered, isOrdered } = stamp
+  return isOrdered === true ? { session, sequence: sequence + at, firstUnanswered, isOrdered } : { ...stamp, sequence: sequence + at }
+}
+
 const VERSION_BY_FLAGS = Array.from({ length: ALL_FLAGS + 1 }, (_, flags) =>
   Math.max(1, ...OPTION_LIST.filter(({ flag }) => (flags & flag) !== 0).map(({ version }) => version)),
 )
