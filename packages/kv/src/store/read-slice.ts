@@ -39,7 +39,7 @@ export class ReadSlice {
 
   /** Runs the reads that wait for the next iteration. */
   flush(): void {
-    for (const serve of this.#postponed.splice(0)) serve()
+    if (this.#postponed.length > 0) for (const serve of this.#postponed.splice(0)) serve()
   }
 
   #serve<Result>(read: () => Result | undefined, request: () => Promise<Result>, startMs: number): Promise<Result> {

@@ -117,7 +117,7 @@ export class Batch extends RetriedRequest {
   #commandWith(firstUnanswered: number): Command {
     const { session, sequence } = this
     const stamp = { session: session.id, sequence, firstUnanswered, isOrdered: true }
-    const [first] = this.#writes
+    const first = this.#writes[0]
     if (first === undefined || this.length > 1) return { type: 'batch', stamp, writes: this.#writes.map(({ work }) => work.draft) }
     return { ...first.work.draft, stamp: Object.assign(stamp, first.link?.send(session, sequence)) }
   }

@@ -154,7 +154,7 @@ export class WriteStream implements CallLine, BatchOwner {
 
   ended(batch: Batch, parts: readonly Batch[]): void {
     if (batch === this.#open) this.#open = null
-    this.#batches.splice(this.#batches.indexOf(batch) + 1, 0, ...parts)
+    if (parts.length > 0) this.#batches.splice(this.#batches.indexOf(batch) + 1, 0, ...parts)
     for (const part of parts) this.#setStage(part, 'held')
     this.#setStage(batch, 'ended')
     this.#batches.splice(this.#batches.indexOf(batch), 1)
