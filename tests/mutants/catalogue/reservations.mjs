@@ -17,7 +17,7 @@ export const reservations = [
   {
     key: 'RV2',
     title: 'a reservation outlasts the win of its holder',
-    patches: [[TABLE, 'return this.#won(session, command.txn)', 'return']],
+    patches: [[TABLE, 'this.#won(session, command.txn)', 'return']],
     tests: OF_MEMBER,
   },
   {
@@ -39,7 +39,7 @@ export const reservations = [
   {
     key: 'RV5',
     title: 'a user who may only read a key reserves it',
-    patches: [[TABLE, 'this.#ports.mayWrite(command.user, key)', 'true']],
+    patches: [[TABLE, 'this.#ports.mayWrite(user, key)', 'true']],
     tests: OF_MEMBER,
   },
   {

@@ -105,8 +105,9 @@ export const safety = [
     patches: [
       [
         'machine/machine/command-executor',
-        'const result = this.#executeChecked(writes, command, index);',
-        "const result = this.#executeChecked(writes, command, index);\nif (command.type === 'increment') return result;",
+        'const refusal = this.#recordedRefusal(writes, command);',
+        'const refusal = this.#recordedRefusal(writes, command);\n' +
+          "if (refusal === null && command.type === 'increment') return writes.execute(command, index, this.#sessions.timeMs);",
       ],
     ],
     swarm: ['store'],

@@ -53,7 +53,7 @@ export const storeRules = [
   {
     key: 'O5c',
     title: 'a key that was deleted in time vanishes from earlier revisions at its deadline',
-    patches: [['machine/mvcc/writer', 'cause = EventFlag.unexpired', 'cause = 0']],
+    patches: [['machine/mvcc/writer', '? EventFlag.unexpired : 0', '? 0 : 0']],
     swarm: ['store', 'default'],
   },
   {
@@ -132,7 +132,7 @@ export const storeRules = [
   {
     key: 'Q7',
     title: 'a write that was sent early passes an earlier one that the cluster has skipped',
-    patches: [['machine/machine/sessions', '!hasRun(resultOf(follows))', 'false']],
+    patches: [['machine/machine/sessions', '!hasRun(this.#sessions.get(session)?.results.get(follows))', 'false']],
     tests: ['packages/kv/src/api/order/call-order.slow.test.ts'],
   },
   {
