@@ -14,8 +14,8 @@ import { LANES, type Lane } from '../ports/transport.js'
 export const LinkMessage = { parcels: 200, mark: 201, echo: 202 } as const
 
 /**
- * `hello` says that a member has opened, and asks for a `welcome`. `goodbye` says that it has closed. `requests` and `responses` are between
- * a member and any host that calls its group (calls/call-messages.ts).
+ * `hello` says that a member has opened, and asks for a `welcome`. `goodbye` says that it has closed. `requests` and `responses` are
+ * between a member and any host that calls its group (calls/call-messages.ts).
  */
 export const ParcelKind = { message: 0, hello: 1, welcome: 2, goodbye: 3, requests: 4, responses: 5 } as const
 

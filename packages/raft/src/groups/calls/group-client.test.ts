@@ -6,14 +6,14 @@ async function start(prepare: (hosts: TestHosts) => void = () => undefined) {
   const hosts = new TestHosts('abcde')
   prepare(hosts)
   await hosts.start()
-  const create = (on = 'abc') => hosts.run(hosts.host(on[0] as string).groups.create('acme', { ...hosts.limit, hosts: on.split('') }))
+  const create = (on = 'abc') => hosts.run(hosts.host(on[0]).groups.create('acme', { ...hosts.limit, hosts: on.split('') }))
   await create()
   const clientOn = (name: string, versions = {}) => hosts.host(name).groups.client('acme', versions)
   const within = (ms: number) => ({ untilMs: hosts.clock.now() + ms })
   const leader = async () => {
     const replicas = await Promise.all(['a', 'b', 'c'].map((name) => hosts.host(name).groups.group('acme', hosts.limit)))
     await hosts.until(() => replicas.some(({ replica }) => replica.role === 'leader'))
-    return hosts.all[replicas.findIndex(({ replica }) => replica.role === 'leader')] as TestHosts['all'][number]
+    return hosts.all[replicas.findIndex(({ replica }) => replica.role === 'leader')]
   }
   return {
     hosts,
@@ -95,7 +95,7 @@ it('keeps writing while every member moves away', async () => {
   const writing = (async () => {
     while (isMoving) expect((await client.propose(Uint8Array.of(1), hosts.limit)).result).toBe(++written)
   })()
-  for (const [from, to] of ['ad', 'be', 'ca']) await hosts.run(hosts.host('e').groups.move('acme', { ...hosts.limit, from, to } as never))
+  for (const [from, to] of ['ad', 'be', 'ca']) await hosts.run(hosts.host('e').groups.move('acme', { ...hosts.limit, from, to }))
   isMoving = false
   await hosts.run(writing)
   expect(await read(client)).toHaveLength(written)
@@ -261,8 +261,7 @@ it("a stale read on a member's host sees that host's last write, even if the mem
   const client = clientOn(lagging.name)
   expect(await read(client, { consistency: 'stale' })).toEqual([])
   await write(client, 1)
-  // Its disk hangs, so it applies nothing more.
-  lagging.fileSystem.beforeOperation = () => new Promise(() => undefined)
+  lagging.hangsInApply = true
   await write(client, 2)
   await write(client, 3)
   expect(await read(client, { consistency: 'stale' })).toEqual([1, 2, 3])

@@ -104,7 +104,7 @@ export class Commands<Result> {
     const waiting =
       (header === null ? reservedPrefix(bytes) : null) ?? this.gate.admitFor(header?.command ?? bytes, machineVersion, options)
     if (waiting !== null) await waiting
-    const proposed = await this.#submit<Result | SessionOutcome<Result>>(this.#own(bytes), { ...options, forward: true })
+    const proposed = await this.#submit<unknown>(this.#own(bytes), { ...options, forward: true })
     if (header === null) return proposed as Proposed<Result>
     const outcome = proposed.result as SessionOutcome<Result>
     if (outcome === 'forgotten' || 'result' in outcome) return outcome

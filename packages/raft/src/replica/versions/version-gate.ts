@@ -108,7 +108,7 @@ export class VersionGate {
     try {
       needed = stated !== undefined && !program.commandVersion ? stated : Math.max(stated ?? 1, versionNeededBy(command, program, own))
     } catch (error) {
-      return Promise.reject(error as BalsaError)
+      return Promise.reject(error)
     }
     // A witness applies no marks, and takes no commands.
     return needed <= required || driver.core.isWitness ? null : this.#untilRaised(needed, options)
