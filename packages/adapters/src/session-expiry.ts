@@ -39,9 +39,8 @@ export function wantedExpiryOf(session: StoredSession, rules: ExpiryRules) {
 }
 
 /** One version of a session's key. `endMs` is the `performance.now()` until which it lasts, if its read has reported that. */
-export type StoredVersion = Pick<KeyValue, 'text' | 'modRevision' | 'lease'> & { endMs?: number | undefined; withCookie?: StoredSession }
-export const sessionOf = (version: StoredVersion): StoredSession => parseSession(version.text())
-const cookiePartOf = (version: StoredVersion): StoredSession => (version.withCookie ??= sessionOf(version))
+export type StoredVersion = { json: string; modRevision: number; lease: bigint; endMs?: number | undefined; parsed?: StoredSession }
+export const sessionOf = (version: StoredVersion): StoredSession => (version.parsed ??= parseSession(version.json))
 
 interface Renewal {
   readonly key: string
@@ -52,12 +51,12 @@ interface Renewal {
   readonly accepts?: ((stored: unknown) => boolean) | undefined
 }
 
-export async function readVersion(keys: Namespace, key: string): Promise<(StoredVersion & KeyValue) | null> {
+export async function readVersion(keys: Namespace, key: string): Promise<(StoredVersion & { entry: KeyValue }) | null> {
   const askedMs = performance.now()
   let endMs: number | undefined
   const options = reportingTimeLeft((remainingMs) => (endMs = askedMs + remainingMs))
   const entry = await keys.get(key, options)
-  return entry && Object.assign(entry, { endMs })
+  return entry && { entry, json: entry.text(), modRevision: entry.modRevision, lease: entry.lease, endMs }
 }
 
 /** Returns 0 if the lease is unknown, or has been replaced. The member has caught up with `version`, so a stale read is enough. */
@@ -75,8 +74,8 @@ function lasts(stored: StoredSession, endMs: number, { wanted, movesDate }: Rene
 
 /** A stored date never moves back, unless the request shortens its session. */
 function valueOf(version: StoredVersion, { wanted, movesDate }: Renewal, shortens: boolean): string | { readonly keep: true } {
-  const isLater = !shortens && (expiryOf(cookiePartOf(version)) ?? 0) > (wanted.storedExpiryMs ?? 0)
-  return movesDate && !isLater ? withExpiry(version.text(), wanted.storedExpiryMs) : { keep: true }
+  const isLater = !shortens && (expiryOf(sessionOf(version)) ?? 0) > (wanted.storedExpiryMs ?? 0)
+  return movesDate && !isLater ? withExpiry(version.json, wanted.storedExpiryMs) : { keep: true }
 }
 
 /** The result renews `version`, or whatever has replaced it, if that is due. It returns false if it finds that the session has ended. */
@@ -100,15 +99,14 @@ export function renewerOf(calls: AdapterCalls, rules: ExpiryRules) {
 
   async function renew(keys: Namespace, renewal: Renewal, version: StoredVersion | null, mayPostpone: boolean): Promise<boolean> {
     const { key, read, wanted, accepts } = renewal
-    const readLifetimeMs = lifetimeOf(cookiePartOf(read), rules.ttlMs)
+    const readLifetimeMs = lifetimeOf(sessionOf(read), rules.ttlMs)
     const isShortened = isShorter(wanted.lifetimeMs, readLifetimeMs)
     const urgentUntilMs = isShorter(readLifetimeMs, wanted.lifetimeMs) ? Infinity : performance.now() + wanted.graceMs + ABOUT_TO_END_MS
     // A postponed renewal would undo a lifetime that this one shortens without storing it.
     if (mayPostpone && isShortened) await send(keys)
     for (let current = version; current !== null; current = await readVersion(keys, key)) {
-      const stored = cookiePartOf(current.modRevision === read.modRevision ? read : current)
-      const endMs = current.endMs ?? (await endOf(keys, current))
-      if (accepts?.(sessionOf(current)) === false) break
+      const [stored, endMs] = [sessionOf(current), current.endMs ?? (await endOf(keys, current))]
+      if (accepts?.(stored) === false) break
       if (endMs === 0 && current === read) continue
       // A lifetime that another request has shortened or lengthened stays so.
       const shortens = (isShortened || current.modRevision === read.modRevision) && endMs > wanted.endMs + wanted.slackMs
