@@ -35,8 +35,11 @@ export function wantedExpiryOf(session: StoredSession, rules: ExpiryRules) {
   const leftMs = (): number => (expiryMs === null ? lifetimeMs : expiryMs - Date.now())
   // The key's end is a `performance.now()`, so that the instances' wall clocks need not agree.
   const endMs = performance.now() + leftMs() + graceMs
-  return { expiryMs, storedExpiryMs: endsAtDate ? expiryMs + addedMs : expiryMs, lifetimeMs, slackMs, addedMs, graceMs, leftMs, endMs }
+  const [storedExpiryMs, datedMs] = [endsAtDate ? expiryMs + addedMs : expiryMs, (expiryMs ?? 0) - lifetimeMs]
+  return { expiryMs, storedExpiryMs, datedMs, lifetimeMs, slackMs, addedMs, graceMs, leftMs, endMs }
 }
+
+export type WantedExpiry = ReturnType<typeof wantedExpiryOf>
 
 /** One version of a session's key. `endMs` is the `performance.now()` until which it lasts, if its read has reported that. */
 export type StoredVersion = { json: string; modRevision: number; lease: bigint; endMs?: number | undefined; parsed?: StoredSession }
@@ -45,7 +48,7 @@ export const sessionOf = (version: StoredVersion): StoredSession => (version.par
 interface Renewal {
   readonly key: string
   readonly read: StoredVersion
-  readonly wanted: ReturnType<typeof wantedExpiryOf>
+  readonly wanted: WantedExpiry
   /** Whether the cookie's date is stored too. As in connect-redis, a save does that and a touch does not. */
   readonly movesDate: boolean
   readonly accepts?: ((stored: unknown) => boolean) | undefined

@@ -428,7 +428,7 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that outlasts 
   async function kept(act: (session: TestSession) => unknown, atFirst: (session: TestSession) => unknown = () => null) {
     const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS } })
     // Before 11.2, the plugin calls only `set`.
-    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done: () => void) {
+    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done?: (error: Error | null) => void) {
       return this.set(id, session, done)
     }
     const spy = method === 'set' ? vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(asSet) : null
