@@ -39,8 +39,6 @@ export function wantedExpiryOf(session: StoredSession, rules: ExpiryRules) {
   return { expiryMs, storedExpiryMs, datedMs, lifetimeMs, slackMs, addedMs, graceMs, leftMs, endMs }
 }
 
-export type WantedExpiry = ReturnType<typeof wantedExpiryOf>
-
 /** One version of a session's key. `endMs` is the `performance.now()` until which it lasts, if its read has reported that. */
 export type StoredVersion = { json: string; modRevision: number; lease: bigint; endMs?: number | undefined; parsed?: StoredSession }
 export const sessionOf = (version: StoredVersion): StoredSession => (version.parsed ??= parseSession(version.json))
@@ -48,10 +46,16 @@ export const sessionOf = (version: StoredVersion): StoredSession => (version.par
 interface Renewal {
   readonly key: string
   readonly read: StoredVersion
-  readonly wanted: WantedExpiry
+  readonly wanted: ReturnType<typeof wantedExpiryOf>
   /** Whether the cookie's date is stored too. As in connect-redis, a save does that and a touch does not. */
   readonly movesDate: boolean
   readonly accepts?: ((stored: unknown) => boolean) | undefined
+}
+
+/** A stream can outlast its cookie. An application that expires a cookie shortens its lifetime in Express, and in Fastify redates it. */
+export function hasRunOut(wanted: Renewal['wanted'], rules: ExpiryRules, read?: StoredVersion, datedMs = Infinity): boolean {
+  const isOwnDate = !rules.checksStoredExpiry || Math.abs(wanted.datedMs - datedMs) <= MAX_SLACK_MS
+  return isOwnDate && wanted.lifetimeMs > 0 && !isShorter(wanted.lifetimeMs, read ? lifetimeOf(sessionOf(read), rules.ttlMs) : 0)
 }
 
 export async function readVersion(keys: Namespace, key: string): Promise<(StoredVersion & { entry: KeyValue }) | null> {

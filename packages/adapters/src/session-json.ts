@@ -41,7 +41,7 @@ function withoutTimes(session: StoredSession): string {
 }
 
 /** express-session computes `originalMaxAge` anew in each request, and loses the time between two readings of the clock. */
-export const MAX_DRIFT_MS = 1000
+const MAX_DRIFT_MS = 1000
 export const isShorter = (lifetimeMs: number, thanMs: number): boolean => lifetimeMs < 0.99 * thanMs
 
 /** Whether two sessions are equal but for the drift of the cookie's lifetime, and the dates that a lifetime moves in every request. */
