@@ -19,17 +19,18 @@ for (const key of Object.getOwnPropertySymbols(EMPTY)) if (CONTEXT_KEYS.includes
 type Callable<Value = unknown> = (...args: never[]) => Value
 
 let mayEnterScopes = true
-
 const NO_ARGUMENTS: readonly unknown[] = []
 const newResource = (): AsyncResource => new AsyncResource(TYPE)
 
 /** Each call gets a resource of its own, or its `enterWith` would change the context of later calls. */
 const runIn = <Value>(context: AsyncResource, run: Callable<Value>, self: unknown, args: readonly unknown[]): Value =>
-  mayEnterScopes ? context.runInAsyncScope(newResource).runInAsyncScope(run as () => Value, self, ...args) : Reflect.apply(run, self, args)
+  mayEnterScopes
+    ? context.runInAsyncScope(newResource).runInAsyncScope(run as () => Value, self, ...args)
+    : (Reflect.apply(run, self, args) as Value)
 
 /** Calls `run` in an empty context, which the timers, sockets and promises that it creates inherit. */
 export const outsideContext = <Value>(run: Callable<Value>, self?: unknown, args = NO_ARGUMENTS): Value =>
-  ownsProcess() ? Reflect.apply(run, self, args) : runIn(EMPTY, run, self, args)
+  ownsProcess() ? (Reflect.apply(run, self, args) as Value) : runIn(EMPTY, run, self, args)
 
 /** Calls one of Node's scheduling functions in the empty context. They run no other code, so they need no resource of their own. */
 export const scheduleOutside = <Value>(schedule: (callback: () => void) => Value, callback: () => void): Value =>
