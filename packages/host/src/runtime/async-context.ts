@@ -19,7 +19,6 @@ for (const key of Object.getOwnPropertySymbols(EMPTY)) if (CONTEXT_KEYS.includes
 type Callable<Value = unknown> = (...args: never[]) => Value
 
 let mayEnterScopes = true
-
 const NO_ARGUMENTS: readonly unknown[] = []
 const newResource = (): AsyncResource => new AsyncResource(TYPE)
 
