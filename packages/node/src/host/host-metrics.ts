@@ -8,7 +8,7 @@ import type { NodeReplica } from '../replica/node-replica-type.js'
 /** How many groups are rendered in one event-loop iteration. Heartbeats and requests are served in between. */
 const GROUPS_PER_ITERATION = 20
 /** These states have a series from the start. Any other gets one when a group has it. */
-const STATES: readonly GroupInfo['state'][] = ['opening', 'running', 'closed', 'failed', 'elsewhere']
+const STATES: readonly GroupInfo['state'][] = ['opening', 'running', 'no-majority', 'closed', 'failed', 'elsewhere']
 
 type Groups<Result, Query, Answer> = Pick<GroupHost<NodeReplica<Result, Query, Answer>>, 'list' | 'opened'>
 
