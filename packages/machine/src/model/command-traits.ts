@@ -92,8 +92,8 @@ function solePutKeyOf({ compares, success, failure }: Txn): Uint8Array | null {
   return compares.every(isOnKey) ? put.key : null
 }
 
-/** Returns the transaction's only operation if that is a put that keeps the value, and otherwise null. */
+/** Returns the transaction's only operation if that is a put that keeps the value, and has at most one condition. Otherwise null. */
 export function touchIn({ compares, success, failure }: Txn): PutOperation | null {
-  const only = compares.length === 0 && success.length === 1 && failure.length === 0 ? success[0] : undefined
+  const only = compares.length <= 1 && success.length === 1 && failure.length === 0 ? success[0] : undefined
   return only?.type === 'put' && only.value === null && !only.previous ? only : null
 }
