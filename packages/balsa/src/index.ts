@@ -125,6 +125,7 @@ export {
   type GroupInfo,
   Host,
   type HostCallOptions,
+  type HostDetail,
   type HostOptions,
 } from '@balsa/node/internal'
 export type { ManagedStore } from '@balsa/node/internal'

@@ -26,8 +26,23 @@ export interface HostOptions<Result = unknown, Query = unknown, Answer = unknown
    * for each. Groups that it has already still open.
    */
   readonly maxGroups?: number
+  /**
+   * How many members a group gets that is created on this host without `hosts`. They go to the least loaded hosts that are up, in
+   * different zones. Default: one on every host.
+   */
+  readonly replicas?: number
+  /** The name of this host's rack or availability zone. The hosts spread each group that they place over as many zones as they can. */
+  readonly zone?: string
   /** Creates the state machine of one group, and may be async. If it throws, only that group fails. */
   readonly stateMachine: (group: GroupContext) => ReturnType<MachineFactory<Result, Query, Answer>>
+}
+
+/** One of the hosts. */
+export interface HostDetail extends MemberDetail {
+  /** The zone that the host has declared. */
+  readonly zone: string | null
+  /** Whether `drain` has closed it to new groups. */
+  readonly isDrained: boolean
 }
 
 /** The time limit of a call of a {@link Host}. */
@@ -44,9 +59,10 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   /** Resolves when the host has released everything: with null after `close`, or with the error that stopped it. */
   readonly closed: Promise<BalsaError | null>
   /**
-   * Creates a group with a member on each of `hosts`, by default on every host that has joined. If this host is one, it resolves when
-   * the group serves.
-   * @throws GROUP_EXISTS, MEMBER_UNKNOWN, NO_SPACE (a host has `maxGroups`), INVALID, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   * Creates a group with a member on each of `hosts`, by default on `replicas` hosts, or on every host that has joined. If this host is
+   * one, it resolves when the group serves.
+   * @throws GROUP_EXISTS, MEMBER_UNKNOWN, NO_SPACE (a host has `maxGroups` or is drained, or there are too few), INVALID, DEADLINE,
+   * STOPPED, OUTCOME_UNKNOWN.
    */
   create(name: string, options?: HostCallOptions & { readonly hosts?: readonly string[] }): Promise<void>
   /**
@@ -70,9 +86,30 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
    */
   move(name: string, options: HostCallOptions & { readonly from: string; readonly to: string }): Promise<void>
   /**
+   * Adds or removes members until the group has `replicas`. The hosts choose which, and the group keeps serving.
+   * @throws ABORTED, with the `cause` if a new member has failed. GROUP_UNKNOWN, MEMBERSHIP_PENDING, NO_SPACE, INVALID,
+   * FEATURE_UNAVAILABLE, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   */
+  resize(name: string, options: HostCallOptions & { readonly replicas: number }): Promise<void>
+  /**
+   * Closes a host to new groups, and moves its groups to others, four at a time. The host may be down. If a target fails or goes down,
+   * the group goes to another. The drain continues after OUTCOME_UNKNOWN, and you can call it again to wait.
+   * @throws ABORTED if no other host can take some groups, which then stay. MEMBER_UNKNOWN, FEATURE_UNAVAILABLE, DEADLINE, STOPPED,
+   * OUTCOME_UNKNOWN.
+   */
+  drain(name: string, options?: HostCallOptions): Promise<void>
+  /** Ends a drain, and lets the host take groups again. Moves that have begun still end, and no group moves back before `rebalance`. */
+  undrain(name: string, options?: HostCallOptions): Promise<void>
+  /**
+   * Moves groups, four at a time, until each is spread over the zones and the hosts that are up have about as many. It also moves groups
+   * that were created with `hosts`. It continues after OUTCOME_UNKNOWN, and you can call it again to wait.
+   * @throws ABORTED if a group has failed on a host, which then got no more. FEATURE_UNAVAILABLE, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
+   */
+  rebalance(options?: HostCallOptions): Promise<void>
+  /**
    * Creates the group from a file of `backup`, and deletes any group of that name once a state machine has read the file. To replace a
    * group with another group's backup, name that one in `from`. `hosts` must include this host, and defaults to the hosts of the replaced
-   * group, or to all. The time limit does not cover reading the file.
+   * group, or as for `create`. The time limit does not cover reading the file.
    * @throws INVALID, GROUP_ELSEWHERE, MEMBER_UNKNOWN, NO_SPACE, DISK_FULL, IO_ERROR, DEADLINE, STOPPED, OUTCOME_UNKNOWN.
    */
   restore(
@@ -86,7 +123,7 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
    */
   delete(name: string, options?: HostCallOptions): Promise<void>
   /** Lists the hosts, as `members` does for a replica. */
-  hosts(options?: HostCallOptions): Promise<readonly MemberDetail[]>
+  hosts(options?: HostCallOptions): Promise<readonly HostDetail[]>
   /** Admits a host, which then opens with `joinAs`. It gets no group until one is created there or moved there. */
   addHost(name: string, address: string, options?: HostCallOptions): Promise<void>
   /** Removes a host, which then stops with REMOVED. Throws INVALID while a group has a member there. */

@@ -7,7 +7,7 @@ import { checkOperatingOptions } from '../replica/operating-options.js'
 import type { Host as OpenedHost, HostOptions } from './host-types.js'
 
 const { members: hosts, ...SHARED_OPTIONS } = REPLICA_OPTIONS
-const OPTIONS: OptionKinds<HostOptions> = { ...SHARED_OPTIONS, hosts, maxGroups: 'number' }
+const OPTIONS: OptionKinds<HostOptions> = { ...SHARED_OPTIONS, hosts, maxGroups: 'number', replicas: 'number', zone: 'string' }
 
 /** The hosts are the members of the list of groups, so only the option's name differs. */
 function readHosts(options: Omit<HostOptions, 'stateMachine' | 'exactlyOnce'>): Cluster {
@@ -36,8 +36,11 @@ export const Host = {
     const cluster = readHosts(options)
     if (typeof options.stateMachine !== 'function')
       throw configError('stateMachine must be a function', 'Pass stateMachine: ({ name, directory }) => new YourMachine(directory).')
-    const { maxGroups = 1 } = options
-    if (!Number.isSafeInteger(maxGroups) || maxGroups < 1) throw configError(`maxGroups must be a whole number from 1, not ${maxGroups}`)
+    for (const name of ['maxGroups', 'replicas'] as const) {
+      const value = options[name] ?? 1
+      if (!Number.isSafeInteger(value) || value < 1) throw configError(`${name} must be a whole number from 1, not ${value}`)
+    }
+    if (options.zone === '') throw configError('zone must not be empty')
     checkOperatingOptions(call, options)
     const bound = { ...options, ...boundLogger(options), stateMachine: bindContext(options.stateMachine) }
     const { openHost } = await import('./open-host.js')

@@ -17,7 +17,7 @@ export interface GroupPlan<Result, Query, Answer> extends Pick<HostOptions<Resul
 }
 
 const refuseChange = (): Promise<never> =>
-  Promise.reject(new BalsaError('INVALID', "a group's members are changed through its host", { hint: 'Call move on the host.' }))
+  Promise.reject(new BalsaError('INVALID', "a group's members are changed through its host", { hint: 'Call move or resize on the host.' }))
 
 /** The list of groups would not know of such a change. */
 const MEMBERSHIP_CALLS: Partial<NodeReplica> = {

@@ -81,6 +81,8 @@ export async function openHost<Result, Query, Answer>(
     calls: callSettingsOf(settings, valueCodec()),
     replaceLostDisk: cluster.replaceLostDisk === true,
     maxGroups: options.maxGroups ?? defaultMaxGroups(),
+    replicas: options.replicas,
+    zone: options.zone,
     openMember: (group) => openGroup(plan, group),
     listFolders: (path) => plan.ports.fileSystem.list(path),
     removeDirectory: (path) => removeDirectory(plan.ports.fileSystem, path),
@@ -92,7 +94,21 @@ export async function openHost<Result, Query, Answer>(
   return explained(hostCalls(groups, member), (error) => failures.explain(member.replica, error))
 }
 
-const WAITING_CALLS = ['create', 'group', 'list', 'move', 'restore', 'delete', 'hosts', 'addHost', 'removeHost'] as const
+const WAITING_CALLS = [
+  'create',
+  'group',
+  'list',
+  'move',
+  'resize',
+  'drain',
+  'undrain',
+  'rebalance',
+  'restore',
+  'delete',
+  'hosts',
+  'addHost',
+  'removeHost',
+] as const
 
 function explained<Calls extends Record<(typeof WAITING_CALLS)[number], (...values: never[]) => Promise<unknown>>>(
   calls: Calls,
@@ -135,12 +151,22 @@ function hostCalls<Result, Query, Answer>(
       if (options?.from === undefined || options.to === undefined) throw new BalsaError('INVALID', 'move needs the hosts from and to')
       await groups.move(name, { ...limit, from: options.from, to: options.to })
     },
+    resize: async (name, options) => {
+      const limit = limitOf('resize', options ?? {}, { replicas: 'number' })
+      await groups.resize(name, { ...limit, replicas: options?.replicas })
+    },
+    drain: async (name, options = {}) => groups.drain(name, limitOf('drain', options)),
+    undrain: async (name, options = {}) => groups.undrain(name, limitOf('undrain', options)),
+    rebalance: async (options = {}) => groups.rebalance(limitOf('rebalance', options)),
     restore: async (name, path, options = {}) => {
       const timeoutMs = timeoutOf('restore', options, { hosts: 'any', from: 'string' })
       await groups.restore(name, await readBackup(path), { timeoutMs, hosts: options.hosts, from: options.from })
     },
     delete: async (name, options = {}) => groups.delete(name, limitOf('delete', options)),
-    hosts: async (options = {}) => membership.members({ deadlineMs: timeoutOf('hosts', options) }),
+    hosts: async (options = {}) => {
+      const members = await membership.members({ deadlineMs: timeoutOf('hosts', options) })
+      return members.map((host) => ({ ...host, ...groups.placementOf(host.name) }))
+    },
     addHost: async (name, address, options = {}) => membership.addMember(name, address, { deadlineMs: timeoutOf('addHost', options) }),
     removeHost: async (name, options = {}) => {
       const limit = limitOf('removeHost', options)

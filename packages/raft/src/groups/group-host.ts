@@ -1,21 +1,17 @@
 /** The calls of a host. Each records its change in the list of groups, and waits while the hosts carry it out (reconciler.ts). */
 import { BalsaError, invariant } from '@balsa/util/internal'
-import type { MemberId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
 import { GroupCalls } from './calls/group-calls.js'
 import { GroupClient, type ProgramVersions } from './calls/group-client.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, type Succession, unknownGroup } from './group-list.js'
+import { candidatesOf, idsOf, isHostUp } from './known-hosts.js'
 import { type GroupInfo, LocalGroups, quoted, whereIs } from './local-groups.js'
 import { restoreFiles } from './member-files.js'
 import { moveOutcome } from './move-outcome.js'
+import { type Limit, PlacementCalls, unfinished } from './placement-calls.js'
 import type { HostPorts, OpenedMember } from './ports.js'
 import { Reconciler, unlessRefused } from './reconciler.js'
-
-/** When a call gives up, on the host's clock. */
-interface Limit {
-  readonly untilMs: number
-}
 
 interface Placement {
   readonly hosts?: readonly string[] | undefined
@@ -45,11 +41,6 @@ function requireName(name: string): void {
     throw new BalsaError('INVALID', `a group's name must be well-formed text of 1 to ${MAX_NAME_LENGTH} characters`)
 }
 
-const unfinished = (what: string): BalsaError =>
-  new BalsaError('OUTCOME_UNKNOWN', `${what} is recorded, but has not finished yet`, {
-    hint: 'The hosts finish it by themselves once they run and reach each other. list() shows its state on each host.',
-  })
-
 /** Faults of the disk keep their codes. */
 function rejectedBackup(name: string, cause: BalsaError): BalsaError {
   if (!['STATE_MACHINE_FAILED', 'NEWER_VERSION', 'CONFIG'].includes(cause.code)) return cause
@@ -74,6 +65,7 @@ export class GroupHost<Opened extends OpenedMember> {
   readonly #reconciler: Reconciler<Opened>
   readonly #calls: GroupCalls
   readonly #local: LocalGroups<Opened>
+  readonly #placement: PlacementCalls<Opened>
   readonly #waiters = new Set<() => void>()
   /** Whether the last attempt to catch up with the list has timed out. */
   #isListDown = false
@@ -95,6 +87,11 @@ export class GroupHost<Opened extends OpenedMember> {
       this.#wake()
     })
     this.#local = new LocalGroups(ports, this.#reconciler)
+    this.#placement = new PlacementCalls(ports, this.#reconciler, {
+      catchUp: (limit) => this.#catchUp(limit),
+      until: (find, limit, late) => this.#until(find, limit, late),
+      untilGone: (result, limit, late) => this.#untilGone(result, limit, late),
+    })
   }
 
   /** The members that have opened and were not deleted since, with the names of their groups. */
@@ -109,11 +106,10 @@ export class GroupHost<Opened extends OpenedMember> {
   async create(name: string, { hosts, ...limit }: Placement & Limit): Promise<void> {
     requireName(name)
     await this.#catchUp(limit)
-    const names = this.#requireHosts(hosts ?? this.#defaultHosts())
-    if (!this.#ports.list.groups.has(name)) this.#requireRoom(name, names)
-    const members = names.map((host) => this.#reconciler.newMember(host))
-    const id = drawId(this.#ports.random)
-    await this.#reconciler.record({ type: 'create', name, id, members, hostIds: this.#idsOf(names) }, limit)
+    const { replicas, random } = this.#ports
+    const id = drawId(random)
+    if (hosts === undefined && replicas !== undefined) await this.#placement.place(name, id, replicas, limit)
+    else await this.#createOn(name, id, this.#requireHosts(hosts ?? this.#everyHost()), limit)
     await this.#untilServing(name, id, limit, unfinished(`the creation of ${quoted(name)}`))
   }
 
@@ -157,6 +153,37 @@ export class GroupHost<Opened extends OpenedMember> {
     await this.#untilGone({ retired: succession }, limit, late)
   }
 
+  /** Resolves when the group has this many voters. The hosts choose which members to add or remove. */
+  async resize(name: string, { replicas, ...limit }: Limit & { readonly replicas: number }): Promise<void> {
+    requireName(name)
+    await this.#catchUp(limit)
+    await this.#placement.resize(this.#listed(name), replicas, limit)
+  }
+
+  /** Closes a host to new groups, and resolves when all of its own have moved to others. */
+  async drain(host: string, limit: Limit): Promise<void> {
+    await this.#catchUp(limit)
+    this.#requireHosts([host])
+    await this.#placement.drain(host, limit)
+  }
+
+  async undrain(host: string, limit: Limit): Promise<void> {
+    await this.#catchUp(limit)
+    this.#requireHosts([host])
+    await this.#placement.undrain(host, limit)
+  }
+
+  /** Resolves when no move would spread a group over more zones, or even out the hosts that are up. */
+  rebalance(limit: Limit): Promise<void> {
+    return this.#placement.rebalance(limit)
+  }
+
+  /** What the local list records of a host. */
+  placementOf(host: string): { readonly zone: string | null; readonly isDrained: boolean } {
+    const { list } = this.#ports
+    return { zone: list.declarations.get(host)?.zone ?? null, isDrained: list.isDrained(host) }
+  }
+
   /** Replaces the group, or creates it, with a state. Nothing changes until a state machine on this host has read it. */
   async restore(name: string, state: Backup, { hosts, from, timeoutMs }: RestoreOptions): Promise<void> {
     requireName(name)
@@ -167,8 +194,8 @@ export class GroupHost<Opened extends OpenedMember> {
     const former = list.groups.get(name)
     // Under a new name, another group's backup destroys nothing.
     requireSource(name, state, from ?? former?.name)
-    const names = this.#requireHosts(hosts ?? (former === undefined ? this.#defaultHosts() : hostsOf(former)))
-    const hostIds = this.#idsOf(names)
+    const names = this.#requireHosts(hosts ?? (former === undefined ? this.#hostsForRestore(name) : hostsOf(former)))
+    const hostIds = idsOf(this.#ports, names)
     if (!names.includes(own))
       throw new BalsaError('GROUP_ELSEWHERE', `${quoted(name)} is to live on ${names.join(', ')}: restore it on one of them`)
     this.#requireRoom(name, names)
@@ -207,7 +234,7 @@ export class GroupHost<Opened extends OpenedMember> {
    */
   async removeHost(host: string, limit: Limit, remove: () => Promise<unknown>): Promise<void> {
     await this.#catchUp(limit)
-    const removal = { id: drawId(this.#ports.random), host, hostIds: this.#idsOf(this.#requireHosts([host])) }
+    const removal = { id: drawId(this.#ports.random), host, hostIds: idsOf(this.#ports, this.#requireHosts([host])) }
     await this.#reconciler.record({ type: 'beginRemoval', removal }, limit)
     try {
       await remove()
@@ -227,11 +254,20 @@ export class GroupHost<Opened extends OpenedMember> {
     return this.#closing
   }
 
+  async #createOn(name: string, id: number, hosts: readonly string[], limit: Limit): Promise<void> {
+    if (!this.#ports.list.groups.has(name)) this.#requireRoom(name, hosts)
+    const members = hosts.map((host) => this.#reconciler.newMember(host))
+    await this.#reconciler.record({ type: 'create', name, id, members, hostIds: idsOf(this.#ports, hosts) }, limit)
+  }
+
   /** Returns the member that is to replace `from`. */
   async #beginMove(name: string, from: HostedMember, to: string, limit: Limit): Promise<HostedMember> {
     this.#requireRoom(name, [to])
     const member = this.#reconciler.newMember(to)
-    const { successor } = await this.#reconciler.record({ type: 'replace', name, from: from.id, member, hostIds: this.#idsOf([to]) }, limit)
+    const { successor } = await this.#reconciler.record(
+      { type: 'replace', name, from: from.id, member, hostIds: idsOf(this.#ports, [to]) },
+      limit,
+    )
     invariant(successor !== undefined, 'a recorded move has a successor')
     return successor
   }
@@ -269,22 +305,22 @@ export class GroupHost<Opened extends OpenedMember> {
     }
   }
 
-  /** The hosts that have joined, and are not being removed. A host that was added gets its vote only once it runs. */
-  #defaultHosts(): string[] {
-    const { members, voters } = this.#ports.listReplica().status().configuration
-    const joined = members.flatMap(({ id, name }) => (voters.includes(id) ? name : []))
-    return joined.filter((host) => this.#ports.list.leaving(this.#idsOf([host])) === undefined)
+  /** The hosts of a new group that is restored here. */
+  #hostsForRestore(name: string): string[] {
+    const { replicas, name: own } = this.#ports
+    return replicas === undefined ? this.#everyHost() : [own, ...this.#placement.choose(name, replicas, [own])]
+  }
+
+  #everyHost(): string[] {
+    const hosts = candidatesOf(this.#ports).map(({ host }) => host)
+    if (hosts.length === 0) throw new BalsaError('NO_SPACE', 'every host is drained', { hint: 'Add a host, or call undrain.' })
+    return hosts
   }
 
   /** The list checks this again. It knows a host's limit only once that host has declared it. */
   #requireRoom(name: string, hosts: readonly string[]): void {
     const { list, name: own, maxGroups } = this.#ports
-    for (const host of hosts) unlessRefused(list.refusalIfFull(name, host, host === own ? maxGroups : undefined) ?? {})
-  }
-
-  #idsOf(hosts: readonly string[]): MemberId[] {
-    const { members } = this.#ports.listReplica().status().configuration
-    return members.flatMap(({ id, name }) => (hosts.includes(name) ? id : []))
+    for (const host of hosts) unlessRefused(list.refusalToPlace(name, host, host === own ? maxGroups : undefined) ?? {})
   }
 
   #requireHosts(hosts: readonly string[]): readonly string[] {
@@ -325,17 +361,16 @@ export class GroupHost<Opened extends OpenedMember> {
    * Waits until the hosts that can be reached have closed and deleted these members, and until those of a deleted group that are left are
    * no majority. A group needs no quorum of the list, so such a majority would acknowledge writes until its hosts learn of the deletion.
    */
-  async #untilGone({ retired = [], votes = [] }: ListResult, limit: Limit, late: BalsaError): Promise<void> {
+  async #untilGone({ retired = [], votes = [], resized = [] }: ListResult, limit: Limit, late: BalsaError): Promise<void> {
     const { clock, list, link } = this.#ports
     // Leave half of the time for what the call does next.
     const cleanupEndMs = clock.now() + Math.min(CLEANUP_MS, (limit.untilMs - clock.now()) / 2)
-    const isAwaited = (host: string): boolean => {
-      const id = link.hostNamed(host)
-      return id !== undefined && link.versionOf(id) !== null && clock.now() < cleanupEndMs
-    }
+    const isAwaited = (host: string): boolean => isHostUp(this.#ports, host) && clock.now() < cleanupEndMs
     const mayRun = ({ id, host, incarnation }: HostedMember): boolean =>
       incarnation !== 0 && list.retired.has(id) && link.hostNamed(host) !== undefined
-    const hasMajority = (): boolean => 2 * votes.filter((members) => members.some(mayRun)).length > votes.length
+    // A member that a resize was adding or removing may have no vote, so it counts only while it may run.
+    const counts = (members: Succession): boolean => members.some(mayRun) || !resized.includes(lastOf(members).id)
+    const hasMajority = (): boolean => 2 * votes.filter((members) => members.some(mayRun)).length > votes.filter(counts).length
     const isGone = (): true | undefined =>
       (!hasMajority() && retired.every(({ id, host }) => !list.retired.has(id) || !isAwaited(host))) || undefined
     const explained = (): BalsaError => {

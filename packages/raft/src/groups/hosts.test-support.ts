@@ -97,6 +97,7 @@ export class TestHost {
   machine = (): StateMachine => byteList(this)
   machineVersion = 1
   hangsInApply = false
+  zone: string | undefined
   /** Awaited by a state machine that has read a state. */
   afterRestore = (): Promise<void> => Promise.resolve()
   /** The messages that the host has logged as errors. */
@@ -149,6 +150,8 @@ export class TestHost {
       calls: callSettingsOf({ exactlyOnce: this.#hosts.exactlyOnce, ...this.#hosts.limits }, JSON_VALUES),
       replaceLostDisk,
       maxGroups,
+      replicas: this.#hosts.replicas,
+      zone: this.zone,
       listFolders: (path) => this.listFolders(path),
       openMember: ({ settings, onReplica, ...member }) =>
         runMember(
@@ -219,6 +222,7 @@ export class TestHosts {
   clusterId = 1
   readonly founders: readonly Member[]
   exactlyOnce = true
+  replicas: number | undefined
   /** The limits of the hosts' clients. */
   limits: Pick<ReplicaSettings<unknown, unknown, unknown>, 'limits' | 'core'> = {}
 

@@ -2,7 +2,7 @@
 import { BalsaError } from '@balsa/util/internal'
 import { formatId, type MemberId } from '../base/types.js'
 import type { Replica } from '../replica/replica.js'
-import { type HostedMember, hostsOf, lastOf, type ListedGroup } from './group-list.js'
+import { type HostedMember, hostsOf, lastOf, type ListedGroup, resizedIn, type Succession } from './group-list.js'
 import type { LocalMember } from './local-member.js'
 import { NO_MAJORITY_HINT } from './majority-log.js'
 import type { HostPorts, OpenedMember } from './ports.js'
@@ -18,6 +18,8 @@ export interface GroupInfo {
   readonly hosts: readonly string[]
   /** The moves that have not ended yet. */
   readonly moves: readonly { readonly from: string; readonly to: string }[]
+  /** Present until a resize has ended: the hosts whose members have yet to get their votes, and to give them up. */
+  readonly resize?: { readonly joining: readonly string[]; readonly leaving: readonly string[] }
   /**
    * The state of this host's member, or `elsewhere` if it has none. A new member is `opening` until it has copied the group. With
    * `no-majority`, the member runs, but reaches too few of the others to elect a leader.
@@ -41,10 +43,12 @@ export class LocalGroups<Opened extends OpenedMember> {
     this.#reconciler = reconciler
   }
 
-  /** This host's members of a group, the oldest first. Leaves out one that has stopped and is being replaced. */
+  /** This host's members of a group, the oldest first. Leaves out one that has stopped and is being replaced or removed. */
   ownIn(group: ListedGroup | undefined): HostedMember[] {
     const isOver = ({ id }: HostedMember): boolean => this.#reconciler.members.get(id)?.state === 'stopped'
-    const current = group?.votes.flatMap((members) => members.filter((member) => member === lastOf(members) || !isOver(member))) ?? []
+    const stays = (member: HostedMember, members: Succession): boolean =>
+      member === lastOf(members) && group?.leaving?.includes(member.id) !== true
+    const current = group?.votes.flatMap((members) => members.filter((member) => stays(member, members) || !isOver(member))) ?? []
     return current.filter(({ host }) => host === this.#ports.name)
   }
 
@@ -60,11 +64,14 @@ export class LocalGroups<Opened extends OpenedMember> {
     const message = `${quoted(group.name)} has no majority: its members on ${missing.join(', ')} do not run, or cannot be reached`
     const noMajority = missing.length === 0 ? null : new BalsaError('NO_LEADER', message, { hint: NO_MAJORITY_HINT })
     const leaderId = local?.state === 'running' ? local.replica?.leaderId : null
+    const hostsWith = (ids: readonly MemberId[] = []): string[] =>
+      group.votes.flat().flatMap(({ id, host }) => (ids.includes(id) ? host : []))
     return {
       name: group.name,
       id: formatId(group.id),
       hosts: hostsOf(group),
       moves: group.votes.flatMap((members) => (members.length > 1 ? { from: members[0]?.host ?? '', to: lastOf(members).host } : [])),
+      ...(resizedIn(group).length > 0 && { resize: { joining: hostsWith(group.joining), leaving: hostsWith(group.leaving) } }),
       state: noMajority === null ? state : 'no-majority',
       leader: group.votes.flat().find(({ id }) => id === leaderId)?.host ?? null,
       error: error ?? this.#errorBeforeMove(group) ?? noMajority,
@@ -109,9 +116,10 @@ export class LocalGroups<Opened extends OpenedMember> {
     return { state: local?.state === 'running' && local.hasState ? 'running' : 'opening', error }
   }
 
-  /** Why a member that is being replaced has failed. The move may still need its vote. */
-  #errorBeforeMove({ votes }: ListedGroup): BalsaError | null {
-    const leaving = votes.flatMap((members) => members.slice(0, -1)).map(({ id }) => this.#reconciler.members.get(id))
+  /** Why a member that is being replaced or removed has failed. That change may still need its vote. */
+  #errorBeforeMove({ votes, leaving: removed = [] }: ListedGroup): BalsaError | null {
+    const replaced = votes.flatMap((members) => members.slice(0, -1)).map(({ id }) => id)
+    const leaving = [...replaced, ...removed].map((id) => this.#reconciler.members.get(id))
     return (
       leaving.find((local) => local?.isLost === false && local.error?.family === 'fatal' && local.error.code !== 'REMOVED')?.error ?? null
     )

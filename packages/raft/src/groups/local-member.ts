@@ -7,7 +7,7 @@ import { APPLY_LOOP } from '../replica/apply/apply-loop.js'
 import { RECOVERY } from '../replica/apply/recovery.js'
 import type { CloseOptions, Replica } from '../replica/replica.js'
 import { isShortage } from '../space/disk-space.js'
-import { type HostedMember, lastOf, type ListedGroup } from './group-list.js'
+import { type HostedMember, lastOf, type ListedGroup, stayingIn } from './group-list.js'
 import { FIRST_SEGMENT_BYTES, findIncarnation, initialMembers, labelFiles, pathsOf } from './member-files.js'
 import type { GroupMemberPorts, HostPorts, OpenedMember } from './ports.js'
 import type { FileChecks } from './shared-timers.js'
@@ -125,15 +125,15 @@ export class LocalMember<Opened extends OpenedMember> {
     } catch (cause) {
       this.error = cause instanceof BalsaError ? cause : new BalsaError('STATE_MACHINE_FAILED', messageOf(cause), { cause })
       const { code, message, hint } = this.error
-      const isExpected = this.#stop.aborted || (this.isLost && (this.#ports.replaceLostDisk || this.#hasSuccessor))
+      const isExpected = this.#stop.aborted || (this.isLost && (this.#ports.replaceLostDisk || this.#isOnItsWayOut))
       if (!isExpected) this.#ports.logger.error({ group: this.group, code, error: message, hint }, 'the group cannot open on this host')
     }
     this.state = 'stopped'
     this.#shared.onChange()
   }
 
-  get #hasSuccessor(): boolean {
-    return this.#listed.votes.every((succession) => lastOf(succession).id !== this.#id)
+  get #isOnItsWayOut(): boolean {
+    return stayingIn(this.#listed).every((succession) => lastOf(succession).id !== this.#id)
   }
 
   /** After a power cut, the list may still show a member that this host has deleted. So only a current list can say that it is lost. */

@@ -33,11 +33,14 @@ export function nextStep(succession: Succession, { configuration, hasFailed, isW
 }
 
 /** Bans the successors of `kept`, even those that were never added. A leader with an older list could otherwise still give one the vote. */
-function undo(succession: Succession, kept: HostedMember, { members, removed }: Configuration): MoveStep {
-  const changes = succession.slice(succession.indexOf(kept) + 1).flatMap(({ id }): MembershipChange[] => {
-    if (removed.includes(id)) return []
-    const add = { type: 'add', member: { id, name: '', address: '', clientAddress: '' }, promote: false, witness: false } as const
-    return [...(members.some((member) => member.id === id) ? [] : [add]), { type: 'remove', id }]
-  })
+function undo(succession: Succession, kept: HostedMember, configuration: Configuration): MoveStep {
+  const changes = succession.slice(succession.indexOf(kept) + 1).flatMap(({ id }) => removalOf(id, configuration))
   return changes.length > 0 ? changes : { kept: kept.id }
+}
+
+/** The changes that ban an id, whether or not it is a member. */
+export function removalOf(id: MemberId, { members, removed }: Configuration): MembershipChange[] {
+  if (removed.includes(id)) return []
+  const add = { type: 'add', member: { id, name: '', address: '', clientAddress: '' }, promote: false, witness: false } as const
+  return [...(members.some((member) => member.id === id) ? [] : [add]), { type: 'remove', id }]
 }

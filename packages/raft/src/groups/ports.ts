@@ -50,6 +50,10 @@ export interface HostPorts<Opened extends OpenedMember> extends Pick<MemberPorts
   readonly replaceLostDisk: boolean
   /** The most groups that may be placed on this host. */
   readonly maxGroups: number
+  /** How many members a new group gets, unless the call names its hosts. Default: one on every host. */
+  readonly replicas?: number | undefined
+  /** The hosts of one zone may fail together. */
+  readonly zone?: string | undefined
   /** Starts a `Lifecycle`. Nothing stays open if it fails. */
   openMember(ports: GroupMemberPorts): Promise<Opened>
   /** Returns the names of the folders in a directory that exists. */

@@ -6,6 +6,8 @@
  *   listed and claimed      -> open it, which needs no quorum of the list. If the directory is lost, stop, or ask for a successor
  *   has a successor         -> the group's leader changes the configuration, and then settles the move
  *   a successor that stops  -> record the failure. The group's leader removes it, and then reverts the move
+ *   joining or leaving      -> the group's leader changes the configuration, and then records that. One that stops while joining leaves
+ *   a drain or a rebalance  -> the list's leader begins the next move, or records the end (relocation-plan.ts)
  *   staged, not by this run -> abandon it
  *   retired                 -> close it, delete the directory, and have the list forget it
  *   on a removed host       -> any host has the list forget it
@@ -29,14 +31,18 @@ import {
   type ListCommand,
   type ListedGroup,
   type ListResult,
+  resizedIn,
   type Succession,
 } from './group-list.js'
+import { candidatesOf, idsOf, isHostUp } from './known-hosts.js'
 import { clearLeftover } from './leftovers.js'
 import { LocalMember, type SharedParts } from './local-member.js'
 import { MajorityLog } from './majority-log.js'
 import { createFiles, findMembers, removeFiles } from './member-files.js'
 import { nextStep } from './moves.js'
 import type { HostPorts, OpenedMember } from './ports.js'
+import { nextRelocationStep, type RelocationStep } from './relocation-plan.js'
+import { nextResizeStep } from './resize.js'
 import { FileChecks, SharedTicks } from './shared-timers.js'
 
 const POLL_MS = 100
@@ -53,6 +59,12 @@ export function unlessRefused(result: ListResult): ListResult {
   if (result.refusal !== undefined) throw new BalsaError(result.refusal.code, result.refusal.message, result.refusal)
   return result
 }
+
+/** Returns the test of whether a member runs, and takes this leader's entries. */
+const workingFor =
+  (leader: Replica, { peers }: ReplicaStatus) =>
+  (member: MemberId): boolean =>
+    member === leader.id || (leader.peerVersion(member) !== null && peers.some(({ id, state }) => id === member && state === 'replicate'))
 
 export class Reconciler<Opened extends OpenedMember> {
   readonly members: Map<MemberId, LocalMember<Opened>> = new Map()
@@ -155,6 +167,7 @@ export class Reconciler<Opened extends OpenedMember> {
         for (const member of succession) if (member.host === name) this.#keep(group, member, succession)
         if (succession.length > 1) this.#advanceMove(group, succession)
       }
+      if (resizedIn(group).length > 0) this.#advanceResize(group)
     }
     for (const { id, host } of list.staged.values())
       if (host === name && !this.staging.has(id)) this.#step('abandon', id, () => this.record({ type: 'abandon', id }))
@@ -162,7 +175,8 @@ export class Reconciler<Opened extends OpenedMember> {
       if (host === name && !this.#steps.has(`create ${id}`)) this.#step('delete', id, () => this.#delete(id))
     this.#forgetRemovedHosts()
     if (!this.#hasSwept) this.#step('sweep', HOST, () => this.#sweep())
-    if (this.#mayRecordFacts) this.#recordFacts()
+    if (this.mayRecordFacts) this.#recordFacts()
+    for (const { drains } of list.relocations.unfinished) this.#advanceRelocation(drains)
     this.#afterPass()
   }
 
@@ -182,18 +196,18 @@ export class Reconciler<Opened extends OpenedMember> {
   }
 
   /** The first such command raises the list's version. It is sent only once that can succeed, because later commands wait behind it. */
-  get #mayRecordFacts(): boolean {
+  get mayRecordFacts(): boolean {
     return this.#hasFacts || hasRule(this.#ports.listReplica().supportedClusterVersion() ?? 0, 'hostFacts')
   }
 
   #recordFacts(): void {
-    const { list, name: host, maxGroups } = this.#ports
+    const { list, name: host, maxGroups, zone } = this.#ports
     const recorded = list.declarations.get(host)
     const machineVersion = this.#machineVersion ?? recorded?.machineVersion ?? 1
-    const isDeclared = recorded?.maxGroups === maxGroups && recorded.machineVersion === machineVersion
+    const isDeclared = recorded?.maxGroups === maxGroups && recorded.machineVersion === machineVersion && recorded.zone === zone
     if (!isDeclared && list.leaving([this.#ports.link.identity.memberId]) === undefined)
       this.#step(`declare ${machineVersion}`, HOST, () =>
-        this.record({ type: 'declare', declaration: { host, maxGroups, machineVersion } }),
+        this.record({ type: 'declare', declaration: { host, maxGroups, machineVersion, zone } }),
       )
     if (!this.#steps.has(`spread ${HOST}`) && list.findUneven() !== undefined)
       this.#step('spread', HOST, () => this.record({ type: 'spread' }))
@@ -227,6 +241,10 @@ export class Reconciler<Opened extends OpenedMember> {
   #keep(group: ListedGroup, member: HostedMember, succession: Succession): void {
     const { id, host } = member
     const local = this.members.get(id)
+    const trouble = local === undefined ? this.obstacles.get(id) : local.error
+    // Another host can take the place of such a member, so it does not wait for this host's disk.
+    if (trouble && (group.joining?.includes(id) === true || this.#isRelocated(member, succession)))
+      this.#failMove(group, succession, trouble)
     if (local === undefined) {
       if (member.incarnation === 0) this.#step('create', id, () => this.#create(group, member))
       // The list may get ahead of a creation that still has the files open.
@@ -237,10 +255,16 @@ export class Reconciler<Opened extends OpenedMember> {
     if (local.state !== 'stopped') return
     // Another group may free what this one lacked.
     if (isShortage(local.error)) this.#step('reopen', id, () => this.#pause(RETRY_MS).then(() => this.members.delete(id)))
-    else if (member !== lastOf(succession) || local.error === null) return
+    else if (member !== lastOf(succession) || local.error === null || resizedIn(group).includes(id)) return
     else if (this.#isReplaced(member))
       this.#step('replace', id, () => this.record({ type: 'replace', name: group.name, from: id, member: this.newMember(host) }))
     else if (succession.length > 1) this.#failMove(group, succession, local.error)
+  }
+
+  /** Whether the member is the target of a move that a drain or a rebalance has begun, and may still be given up. */
+  #isRelocated(member: HostedMember, succession: Succession): boolean {
+    const isTarget = succession.length > 1 && member === lastOf(succession)
+    return isTarget && !this.#isReplaced(member) && this.#ports.list.relocations.withMoveTo(member.id) !== undefined
   }
 
   /** Whether this host asks for a successor of the member by itself. */
@@ -251,7 +275,8 @@ export class Reconciler<Opened extends OpenedMember> {
   #failMove({ name, failures = [] }: ListedGroup, succession: Succession, { code, message }: BalsaError): void {
     const { id, host } = lastOf(succession)
     // Reverting to a lost member would only begin the same move again.
-    if (this.#isReplaced(succession[0]) || failures.some((failure) => failure.id === id) || !this.#mayRecordFacts) return
+    if ((succession.length > 1 && this.#isReplaced(succession[0])) || failures.some((failure) => failure.id === id) || !this.mayRecordFacts)
+      return
     this.#step('fail', id, () => this.record({ type: 'fail', name, failure: { id, host, code, message } }))
   }
 
@@ -285,19 +310,64 @@ export class Reconciler<Opened extends OpenedMember> {
     await this.record({ type: 'forget', id })
   }
 
-  #advanceMove(group: ListedGroup, succession: Succession): void {
+  /** Returns this host's member of a changing group if it leads. A pass follows soon, because another member may come to lead. */
+  #leaderOf(group: ListedGroup): Replica | undefined {
     const replicas = group.votes.flat().flatMap(({ id }) => this.members.get(id)?.replica ?? [])
     if (replicas.length > 0) this.#poll()
-    const leader = replicas.find((replica) => replica.role === 'leader' && replica.status().state === 'running')
+    return replicas.find((replica) => replica.role === 'leader' && replica.status().state === 'running')
+  }
+
+  #advanceResize(group: ListedGroup): void {
+    const leader = this.#leaderOf(group)
+    if (leader === undefined) return
+    const status = leader.status()
+    const step = nextResizeStep(group, status.configuration, workingFor(leader, status))
+    if (step === 'wait') return
+    this.#step('resize', leader.id, () =>
+      'joined' in step
+        ? this.#recordOnceCommitted(leader, status, { type: 'resized', name: group.name, ...step })
+        : leader.changeMembership(step, STEP),
+    )
+  }
+
+  #advanceRelocation(drains: string | null): void {
+    const ports = this.#ports
+    const { list } = ports
+    const kind = `relocate ${JSON.stringify(drains)}`
+    const next = (): RelocationStep => {
+      const relocation = list.relocations.of(drains)
+      if (relocation === undefined || relocation.end !== undefined) return 'wait'
+      return nextRelocationStep(relocation, { list, candidates: candidatesOf(ports), isUp: (host) => isHostUp(ports, host) })
+    }
+    if (this.#steps.has(`${kind} ${HOST}`) || ports.listReplica().status().role !== 'leader' || next() === 'wait') return
+    this.#step(kind, HOST, async () => {
+      // A new leader may not have applied its predecessor's steps yet.
+      await ports.listReplica().waitFor('caught-up', STEP)
+      const step = next()
+      if (step === 'wait') return
+      await this.record(
+        step.type === 'move'
+          ? {
+              type: 'relocate',
+              id: step.id,
+              name: step.name,
+              from: step.from.id,
+              member: this.newMember(step.to),
+              hostIds: idsOf(ports, [step.to]),
+            }
+          : step,
+      )
+    })
+  }
+
+  #advanceMove(group: ListedGroup, succession: Succession): void {
+    const leader = this.#leaderOf(group)
     if (leader === undefined) return
     const status = leader.status()
     const { name, failures = [] } = group
     const { id } = lastOf(succession)
-    const isWorking = (member: MemberId): boolean =>
-      member === leader.id ||
-      (leader.peerVersion(member) !== null && status.peers.some((peer) => peer.id === member && peer.state === 'replicate'))
     const hasFailed = failures.some((failure) => failure.id === id)
-    const step = nextStep(succession, { configuration: status.configuration, hasFailed, isWorking })
+    const step = nextStep(succession, { configuration: status.configuration, hasFailed, isWorking: workingFor(leader, status) })
     if (step === 'wait') return
     if (step === 'settle') this.#step('move', id, () => this.#recordOnceCommitted(leader, status, { type: 'settle', name, id }))
     else if ('kept' in step) this.#step('move', id, () => this.#recordOnceCommitted(leader, status, { type: 'revert', name, id, ...step }))
