@@ -71,6 +71,7 @@ it('tells only a leader that can decode it that its state is behind', async () =
     health: 'slow',
   } as const
   const behind: Message = { ...plain, isStateBehind: true }
-  const receivedAt = (version: number) => decodeMessage(encodeMessage(forReceiver({ peerVersion: () => version } as never, behind)))
+  const receivedAt = (version: number) =>
+    decodeMessage(encodeMessage(forReceiver({ peerVersion: () => version } as never, behind)))
   expect({ previous: receivedAt(8), current: receivedAt(9) }).toEqual({ previous: plain, current: behind })
 })
