@@ -34,6 +34,12 @@ export class DiskWordList extends WordList {
     return results
   }
 
+  /** Stores the index of an entry that is not a command, with the words. */
+  async store(index: number): Promise<void> {
+    this.#index = index
+    if (this.#syncs === 'in apply') await this.#save()
+  }
+
   override async restore(chunks: AsyncIterable<Uint8Array>, index = 0): Promise<void> {
     await super.restore(chunks)
     this.#index = index

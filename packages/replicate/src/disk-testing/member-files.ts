@@ -1,6 +1,6 @@
 /** Runs the state machines of a `testCluster` on real files. Each start gets a new directory, with what the last crash has left. */
 import { rmSync } from 'node:fs'
-import type { AppliedCommand, DiskState, DiskStateMachine, LogIndex } from '@balsa/raft'
+import type { AppliedCommand, AppliedVersion, DiskState, DiskStateMachine, LogIndex } from '@balsa/raft'
 import { BalsaError } from '@balsa/raft'
 import { checkDiskState, chunksOf, isDiskStateMachine, streamOf } from '@balsa/raft/internal'
 import type { Life, MachineHost, Settle, StartedMachine } from '@balsa/sim/internal'
@@ -13,6 +13,7 @@ type Open = (directory: string, member: number) => DiskStateMachine | Promise<Di
 class AwaitedMachine implements DiskStateMachine {
   readonly durable: DiskState
   readonly machineVersion: number
+  readonly applyVersion?: (change: AppliedVersion) => Promise<void>
   readonly stateFingerprint?: () => Promise<string>
   readonly #own: DiskStateMachine
   readonly #life: Life
@@ -25,6 +26,8 @@ class AwaitedMachine implements DiskStateMachine {
     this.#life = life
     this.#calls = calls
     this.machineVersion = own.machineVersion ?? 1
+    const applyVersion = own.applyVersion?.bind(own)
+    if (applyVersion !== undefined) this.applyVersion = (change) => this.#call('applyVersion', () => applyVersion(change))
     const fingerprint = own.stateFingerprint?.bind(own)
     if (fingerprint !== undefined) this.stateFingerprint = () => this.#call('stateFingerprint', fingerprint)
     this.durable = { appliedIndex: own.durable.appliedIndex, flush: () => this.#call('flush', () => own.durable.flush()).then(onFlushed) }

@@ -1,7 +1,7 @@
 import { BalsaError, invariant } from '@balsa/util/internal'
 import type { Storage } from '../../log/storage.js'
 import type { Clock } from '../../ports/clock.js'
-import type { AppliedCommand, StateMachine } from '../../ports/state-machine.js'
+import type { AppliedCommand, AppliedVersion, StateMachine } from '../../ports/state-machine.js'
 import { requireSessionSupport } from '../sessions/session-machine.js'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../../base/types.js'
 import { asIndex, EntryType, plainBytes, ZERO_INDEX, ZERO_TERM } from '../../base/types.js'
@@ -290,9 +290,30 @@ export class ApplyLoop<Result> {
   #applyMark(mark: Entry): void {
     invariant(mark.index === this.#position.index + 1, 'entries are applied in order, without a gap', { index: mark.index })
     this.#requireAll([mark])
+    const from = this.version.required
     this.version.read(mark.payload)
+    const to = this.version.required
     this.beforeApply?.(mark)
     this.#enter('applying')
+    const changing = to > from ? this.#changeVersion({ index: mark.index, term: mark.term, timeMs: mark.timeMs, from, to }) : null
+    if (changing === null) this.#finishMark(mark)
+    else this.#await(changing, () => this.#finishMark(mark))
+  }
+
+  /** Returns null if the state machine has finished already. */
+  #changeVersion(change: AppliedVersion): Promise<void> | null {
+    const fail = (error: unknown): never => {
+      throw machineFailure('applyVersion', error)
+    }
+    try {
+      const result = this.#machine.applyVersion?.(change)
+      return isPromise(result) ? Promise.resolve(result).catch(fail) : null
+    } catch (error) {
+      return fail(error)
+    }
+  }
+
+  #finishMark(mark: Entry): void {
     const work = this.#rest.some(isVersionMark) ? null : (this.atMark?.(mark.index) ?? null)
     if (work === null) this.#applied([mark], [])
     else this.#await(work, () => this.#applied([mark], []))

@@ -10,7 +10,7 @@
  * headers already include that command.
  */
 import { BalsaError } from '@balsa/util/internal'
-import type { AppliedCommand, DiskStateMachine, DurableState, StateMachine } from '../../ports/state-machine.js'
+import type { AppliedCommand, AppliedVersion, DiskStateMachine, DurableState, StateMachine } from '../../ports/state-machine.js'
 import { type LogIndex, ZERO_INDEX } from '../../base/types.js'
 import { machineFailure } from './machine-failure.js'
 import { hasTag, sessionTag } from '../sessions/session-format.js'
@@ -89,6 +89,12 @@ export class DiskMachine<Result, Query, Answer> implements StateMachine<Result, 
     }
     const results = this.#inner.apply(batch, isTimeUp)
     return Array.isArray(results) ? advance(results) : Promise.resolve(results).then(advance)
+  }
+
+  /** Flushes, because a start takes a state that lacks only version marks below the snapshot for complete (start-machine.ts). */
+  applyVersion(change: AppliedVersion): void | Promise<void> {
+    if (this.#inner.applyVersion === undefined) return undefined
+    return Promise.resolve(this.#inner.applyVersion(change)).then(() => this.#flush())
   }
 
   query(query: Query): Answer {

@@ -4,7 +4,7 @@ import { BalsaError, messageOf } from '@balsa/util/internal'
 const DISK_CODES: ReadonlySet<string> = new Set(['CORRUPT', 'DISK_FULL', 'IO_ERROR', 'NEWER_VERSION'])
 
 /** Wraps an error of the state machine as fatal. Disk errors keep their own, more precise code. */
-export function machineFailure(step: 'apply' | 'restore' | 'snapshot' | 'flush', error: unknown): BalsaError {
+export function machineFailure(step: 'apply' | 'applyVersion' | 'restore' | 'snapshot' | 'flush', error: unknown): BalsaError {
   if (error instanceof BalsaError && DISK_CODES.has(error.code)) return error
   const text = messageOf(error)
   return new BalsaError('STATE_MACHINE_FAILED', `the state machine failed in ${step}: ${text}`, {

@@ -11,7 +11,7 @@ export function wrapMachine<Result, Query, Answer>(
   options: AnyReplicaOptions<Result, Query, Answer>,
 ): StateMachine<unknown, Query, Answer> {
   const { stateMachine, exactlyOnce = false } = options
-  for (const name of ['commandVersion', 'stateFingerprint'] as const) {
+  for (const name of ['commandVersion', 'applyVersion', 'stateFingerprint'] as const) {
     if (!['undefined', 'function'].includes(typeof stateMachine[name])) throw new BalsaError('CONFIG', `${name} must be a method`)
   }
   const adapted = isDiskStateMachine(stateMachine) ? new DiskMachine(stateMachine) : stateMachine

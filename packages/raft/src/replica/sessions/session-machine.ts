@@ -1,6 +1,6 @@
 import { BalsaError, invariant } from '@balsa/util/internal'
 import type { Entry, LogIndex } from '../../base/types.js'
-import type { AppliedCommand, DurableState, StateMachine } from '../../ports/state-machine.js'
+import type { AppliedCommand, AppliedVersion, DurableState, StateMachine } from '../../ports/state-machine.js'
 import { decodeSessionCommand, EXACTLY_ONCE_TAG, hasTag, type SessionCommand, snapshotHeader, splitSnapshot } from './session-format.js'
 import { type ResultCodec, type SessionOutcome, SessionTable } from './session-table.js'
 
@@ -123,6 +123,10 @@ export class SessionMachine<Result, Query, Answer> implements StateMachine<Sessi
     const { table, rest } = await splitSnapshot(this.#tag, chunks)
     this.#table = table === null ? new SessionTable() : SessionTable.decode(table, this.#codec)
     return rest
+  }
+
+  applyVersion(change: AppliedVersion): void | Promise<void> {
+    return this.#inner.applyVersion?.(change)
   }
 
   query(query: Query): Answer {

@@ -1,6 +1,6 @@
 /**
- * A version mark says which `machineVersion` a member needs to go on from there. It is a log entry that the state machine never sees, and
- * above version 1 it also begins every snapshot and backup.
+ * A version mark says which `machineVersion` a member needs to go on from there. It is a log entry that `apply` never gets. If it raises
+ * the version, the state machine's `applyVersion` is called. Above version 1, a mark also begins every snapshot and backup.
  *
  *   the exactlyOnce tag | 12 bytes 0xff | u32 version
  *
