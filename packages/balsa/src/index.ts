@@ -98,6 +98,7 @@ export type { Admin, Client, EtcdClient, EtcdStore, Login } from '@balsa/client'
 export type { TlsOptions } from '@balsa/host'
 export {
   type AppliedCommand,
+  type AppliedVersion,
   BalsaError,
   type DiskState,
   type DiskStateMachine,
@@ -122,6 +123,7 @@ export {
   type GroupClient,
   type GroupClientOptions,
   type GroupContext,
+  type GroupEvent,
   type GroupInfo,
   Host,
   type HostCallOptions,

@@ -1,12 +1,12 @@
 import type { MemberDetail } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
-import type { GroupInfo } from '@balsa/raft/internal'
+import type { GroupEvent, GroupInfo } from '@balsa/raft/internal'
 import type { OpenReplicaOptions } from '../node-replica.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { MachineFactory } from '../replica/user-machine.js'
 import type { GroupClient, GroupClientOptions } from './client-types.js'
 
-export type { GroupInfo }
+export type { GroupEvent, GroupInfo }
 
 /** What a host passes to `stateMachine`. */
 export interface GroupContext {
@@ -58,6 +58,18 @@ export interface HostCallOptions {
 export interface Host<Result = unknown, Query = unknown, Answer = unknown> extends AsyncDisposable {
   /** Resolves when the host has released everything: with null after `close`, or with the error that stopped it. */
   readonly closed: Promise<BalsaError | null>
+  /**
+   * Resolves once this host has a current list, and each group in which it votes has opened, has failed or has no majority. Later calls
+   * resolve at once, until the host closes.
+   * @throws DEADLINE, STOPPED.
+   */
+  ready(options?: HostCallOptions): Promise<void>
+  /**
+   * Calls `listener` for each such event of a group on this host, until the result is disposed. Add it right after `Host.open` to miss
+   * none. A former leader may learn late that it has lost the lead, so two hosts can both believe that they have it.
+   * @throws INVALID.
+   */
+  on<Type extends GroupEvent['type']>(type: Type, listener: (event: Extract<GroupEvent, { readonly type: Type }>) => void): Disposable
   /**
    * Creates a group with a member on each of `hosts`, by default on `replicas` hosts, or on every host that has joined. If this host is
    * one, it resolves when the group serves.

@@ -95,6 +95,7 @@ export async function openHost<Result, Query, Answer>(
 }
 
 const WAITING_CALLS = [
+  'ready',
   'create',
   'group',
   'list',
@@ -142,6 +143,8 @@ function hostCalls<Result, Query, Answer>(
   }
   return {
     closed: list.closed,
+    ready: async (options = {}) => groups.ready(limitOf('ready', options)),
+    on: (type, listener) => groups.on(type, listener),
     create: async (name, options = {}) => groups.create(name, { ...limitOf('create', options, { hosts: 'any' }), hosts: options.hosts }),
     group: async (name, options = {}) => groups.group(name, limitOf('group', options)),
     client: (name, versions = {}) => clientCalls(groups.client(name, checkVersions(versions))),

@@ -32,7 +32,7 @@ export {
 } from '../replica/kinds.js'
 export { Host } from '../host/host.js'
 export type { GroupCallOptions, GroupClient, GroupClientOptions } from '../host/client-types.js'
-export type { GroupContext, GroupInfo, HostCallOptions, HostDetail, HostOptions } from '../host/host-types.js'
+export type { GroupContext, GroupEvent, GroupInfo, HostCallOptions, HostDetail, HostOptions } from '../host/host-types.js'
 export type { NodeReplica } from '../replica/node-replica-type.js'
 export {
   checkOperatingOptions,

@@ -4,6 +4,7 @@ import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
 import { GroupCalls } from './calls/group-calls.js'
 import { GroupClient, type ProgramVersions } from './calls/group-client.js'
+import { type GroupEvent, GroupEvents, type GroupListener } from './group-events.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, type Succession, unknownGroup } from './group-list.js'
 import { candidatesOf, idsOf, isHostUp } from './known-hosts.js'
 import { type GroupInfo, LocalGroups, quoted, whereIs } from './local-groups.js'
@@ -12,6 +13,7 @@ import { moveOutcome } from './move-outcome.js'
 import { type Limit, PlacementCalls, unfinished } from './placement-calls.js'
 import type { HostPorts, OpenedMember } from './ports.js'
 import { Reconciler, unlessRefused } from './reconciler.js'
+import { someNames } from './relocation-plan.js'
 
 interface Placement {
   readonly hosts?: readonly string[] | undefined
@@ -66,9 +68,11 @@ export class GroupHost<Opened extends OpenedMember> {
   readonly #calls: GroupCalls
   readonly #local: LocalGroups<Opened>
   readonly #placement: PlacementCalls<Opened>
+  readonly #events: GroupEvents
   readonly #waiters = new Set<() => void>()
   /** Whether the last attempt to catch up with the list has timed out. */
   #isListDown = false
+  #isReady = false
   #closing: Promise<void> | null = null
 
   /** Starts opening the groups that the local list has. The list's member must have started. */
@@ -82,10 +86,15 @@ export class GroupHost<Opened extends OpenedMember> {
       },
       memberWith: (id) => this.#local.memberWith(id),
     })
-    this.#reconciler = new Reconciler(ports, () => {
-      this.#calls.followList()
-      this.#wake()
+    this.#reconciler = new Reconciler(ports, {
+      afterPass: () => {
+        this.#calls.followList()
+        this.#events.checkAll(ports.list.groups.keys())
+        this.#wake()
+      },
+      onRole: (name) => this.#events.check(name),
     })
+    this.#events = new GroupEvents(ports.clock, (name) => this.#local.observe(name))
     this.#local = new LocalGroups(ports, this.#reconciler)
     this.#placement = new PlacementCalls(ports, this.#reconciler, {
       catchUp: (limit) => this.#catchUp(limit),
@@ -100,6 +109,19 @@ export class GroupHost<Opened extends OpenedMember> {
       const opened = this.#local.localOf(group)?.opened ?? null
       if (opened !== null) yield [group.name, opened]
     }
+  }
+
+  /** Resolves once the list has caught up, and the groups that it gives this host have opened or cannot. Later calls resolve at once. */
+  async ready(limit: Limit): Promise<void> {
+    this.#requireOpen()
+    if (this.#isReady) return
+    await this.#catchUp(limit)
+    const late = (): BalsaError => new BalsaError('DEADLINE', `this host is still opening ${someNames(this.#local.stillOpening())}`)
+    this.#isReady = await this.#until(() => this.#local.stillOpening().length === 0 || undefined, limit, late)
+  }
+
+  on<Type extends GroupEvent['type']>(type: Type, listener: GroupListener<Type>): Disposable {
+    return this.#events.on(type, listener)
   }
 
   /** Resolves when a majority of the members exists. If this host has one, also waits until the group serves. */
@@ -249,7 +271,10 @@ export class GroupHost<Opened extends OpenedMember> {
 
   /** Hands over each leadership, and closes the groups. Close the list's member afterwards, because its transport carries them. */
   close(): Promise<void> {
-    this.#closing ??= this.#calls.close().then(() => this.#reconciler.close())
+    this.#closing ??= this.#calls
+      .close()
+      .then(() => this.#reconciler.close())
+      .then(() => this.#events.checkAll([]))
     this.#wake()
     return this.#closing
   }

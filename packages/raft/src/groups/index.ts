@@ -1,5 +1,6 @@
 export { callSettingsOf } from './calls/call-ports.js'
 export type { GroupClient } from './calls/group-client.js'
+export type { GroupEvent } from './group-events.js'
 export { GroupHost } from './group-host.js'
 export { GroupList, LIST_RESULTS, type ListedGroup, type ListResult } from './group-list.js'
 export { type HostFiles, isHostDirectory, surveyHost } from './host-survey.js'

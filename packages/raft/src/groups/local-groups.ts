@@ -2,6 +2,7 @@
 import { BalsaError } from '@balsa/util/internal'
 import { formatId, type MemberId } from '../base/types.js'
 import type { Replica } from '../replica/replica.js'
+import { NOTHING, type Observation } from './group-events.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, resizedIn, type Succession } from './group-list.js'
 import type { LocalMember } from './local-member.js'
 import { NO_MAJORITY_HINT } from './majority-log.js'
@@ -76,6 +77,26 @@ export class LocalGroups<Opened extends OpenedMember> {
       leader: group.votes.flat().find(({ id }) => id === leaderId)?.host ?? null,
       error: error ?? this.#errorBeforeMove(group) ?? noMajority,
     }
+  }
+
+  observe(name: string): Observation {
+    const group = this.#ports.list.groups.get(name)
+    if (group === undefined) return NOTHING
+    const { state, error } = this.#stateOf(group)
+    const local = state === 'running' ? this.localOf(group) : undefined
+    // The group may remove a member before this host's list says why.
+    const failure = error?.code === 'REMOVED' ? null : (error ?? this.#errorBeforeMove(group))
+    return { open: local ?? null, leads: local?.replica?.role === 'leader', error: failure }
+  }
+
+  /** The groups in which this host has a vote, and whose member is still opening although the group may have a majority. */
+  stillOpening(): string[] {
+    const isAwaited = (group: ListedGroup): boolean => {
+      const [own] = this.ownIn(group)
+      const hasVote = group.votes.some(([holder]) => holder === own) && own !== undefined && !resizedIn(group).includes(own.id)
+      return hasVote && this.#stateOf(group).state === 'opening' && (this.localOf(group)?.missingHosts ?? []).length === 0
+    }
+    return [...this.#ports.list.groups.values()].flatMap((group) => (isAwaited(group) ? group.name : []))
   }
 
   /** Returns undefined while the member opens or copies the group. Opens it again if the application has closed it. */

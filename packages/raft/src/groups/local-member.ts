@@ -16,6 +16,8 @@ export interface SharedParts extends Pick<GroupMemberPorts, 'settings' | 'mayNam
   readonly fileChecks: FileChecks
   /** Called when a member has opened, has got its state, or has stopped. */
   readonly onChange: () => void
+  /** Called when a member of this group has changed its role. */
+  onRole(group: string): void
   /** Called with the `machineVersion` of each state machine. */
   onMachine(version: number): void
 }
@@ -170,6 +172,7 @@ export class LocalMember<Opened extends OpenedMember> {
       onReplica: (replica) => {
         this.replica = replica
         replica.preferLeaders(this.#preferred)
+        replica.on('role', () => this.#shared.onRole(this.group))
         this.#shared.onMachine(replica[APPLY_LOOP].version.own)
         // Ignore the error: the wait fails only if the replica stops.
         if (!this.hasState) replica.waitFor('caught-up').then(this.#shared.onChange, () => undefined)

@@ -55,6 +55,11 @@ const HOST = 0 as MemberId
 const MAX_OPENING = 32
 const STEP: CallOptions = { timeoutMs: 5000 }
 
+interface Hooks {
+  readonly afterPass: () => void
+  readonly onRole: (group: string) => void
+}
+
 export function unlessRefused(result: ListResult): ListResult {
   if (result.refusal !== undefined) throw new BalsaError(result.refusal.code, result.refusal.message, result.refusal)
   return result
@@ -87,7 +92,7 @@ export class Reconciler<Opened extends OpenedMember> {
   #isPolling = false
   #isClosed = false
 
-  constructor(ports: HostPorts<Opened>, afterPass: () => void) {
+  constructor(ports: HostPorts<Opened>, { afterPass, onRole }: Hooks) {
     const { clock, heartbeatIntervalMs, random } = ports
     this.#ports = ports
     this.#afterPass = afterPass
@@ -105,6 +110,7 @@ export class Reconciler<Opened extends OpenedMember> {
       mayNameBackups: () => this.#hasFacts,
       fileChecks: new FileChecks(clock),
       onChange: this.schedule,
+      onRole,
       onMachine: (version) => (this.#machineVersion = Math.min(version, this.#machineVersion ?? version)),
     }
     ports.list.onChange = this.schedule
