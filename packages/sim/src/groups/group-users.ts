@@ -42,6 +42,7 @@ export class GroupUsers {
     await Promise.all([
       ...[...NAMES, ...NAMES, FAILING].map((name) => this.#repeat(200, client(name))),
       ...NAMES.map((name) => this.#repeat(random.pick([50, 500, 2000]), (host) => this.#operate(host, name, timeoutMs()))),
+      this.#repeat(random.pick([1000, 10_000]), (host) => this.#relocate(host, timeoutMs())),
     ])
   }
 
@@ -100,9 +101,13 @@ export class GroupUsers {
     if (listed !== undefined && this.#records.of(listed).isDeleted)
       this.#world.fail(new Violation('deleted-group-stays-gone', `${host.name} lists the deleted group ${name}`))
     const hosts = random.shuffle(this.places).slice(0, random.pick(this.#sizes))
-    const action = random.pick(group === undefined ? ['create', 'create', 'restore'] : ['move', 'move', 'move', 'delete', 'restore'])
+    const action = random.pick(
+      group === undefined ? ['create', 'create', 'place', 'restore'] : ['move', 'move', 'move', 'resize', 'resize', 'delete', 'restore'],
+    )
     this.onOperation(group?.hosts ?? hosts)
     if (action === 'create') return this.create(host, name, hosts, timeoutMs)
+    if (action === 'place') return this.create(host, name, undefined, timeoutMs)
+    if (action === 'resize') return this.#resize(host, name, group?.hosts.length ?? 0, hosts.length, timeoutMs)
     if (action === 'delete') return this.delete(host, name, timeoutMs)
     if (action === 'restore') return this.#restore(host, name, hosts, timeoutMs)
     const from = random.pick(group?.hosts ?? [])
@@ -113,6 +118,41 @@ export class GroupUsers {
     const to = random.pick(free)
     await this.move(host, name, from, to, timeoutMs)
     if (to !== from && group?.hosts.includes(to) === true) this.#world.coverage.hit('group moved onto one of its hosts')
+  }
+
+  async #resize(host: SimHost, name: string, size: number, replicas: number, timeoutMs: number): Promise<void> {
+    host.trace('resize', `${name} from ${size} to ${replicas}`)
+    await host.call(timeoutMs, (groups, limit) => groups.resize(name, { ...limit, replicas }))
+    if (replicas !== size) this.#world.coverage.hit(replicas > size ? 'group grown' : 'group shrunk')
+  }
+
+  /** Opens a drained host again before it drains the next, so that groups can still be placed. */
+  async #relocate(host: SimHost, timeoutMs: number): Promise<void> {
+    if (this.places.some((place) => host.list.isDrained(place))) return this.undrainAll(host, timeoutMs)
+    this.onOperation(this.places)
+    if (this.#random.bool(0.5)) return this.rebalance(host, timeoutMs)
+    const place = this.#random.pick(this.places)
+    host.trace('drain', place)
+    const hadGroups = await host.call(timeoutMs, async (groups, limit) => {
+      const before = await groups.list({ ...limit, stale: false })
+      await groups.drain(place, limit)
+      return before.some(({ hosts }) => hosts.includes(place))
+    })
+    if (hadGroups) this.#world.coverage.hit('host drained')
+  }
+
+  async undrainAll(host: SimHost, timeoutMs: number): Promise<void> {
+    for (const place of this.places) {
+      if (!host.life.alive || !host.list.isDrained(place)) continue
+      host.trace('undrain', place)
+      await host.call(timeoutMs, (groups, limit) => groups.undrain(place, limit))
+    }
+  }
+
+  async rebalance(host: SimHost, timeoutMs: number): Promise<void> {
+    host.trace('rebalance', '')
+    await host.call(timeoutMs, (groups, limit) => groups.rebalance(limit))
+    this.#world.coverage.hit('hosts rebalanced')
   }
 
   async create(host: SimHost, name: string, hosts: readonly string[] | undefined, timeoutMs: number): Promise<void> {

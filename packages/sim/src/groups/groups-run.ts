@@ -1,7 +1,8 @@
 /**
- * Three to five hosts run a few groups under the drawn faults, while operators create, delete, move and restore them. A run may also add a
- * host, which may never start, and remove one or lose its disk. New members' machines may fail in `restore`. At the end, a host may return
- * with an old directory, or most hosts may be lost (host-disasters.ts). Besides Raft's invariants for the list of groups, it checks:
+ * Three to five hosts run a few groups under the drawn faults, while operators create, delete, move, resize and restore them, and drain
+ * and rebalance the hosts. A run may also add a host, which may never start, and remove one or lose its disk. New members' machines may
+ * fail in `restore`. At the end, a host may return with an old directory, or most hosts may be lost (host-disasters.ts). Besides Raft's
+ * invariants for the list of groups, it checks:
  *
  *  - `group-keeps-writes` and `deleted-group-stays-gone`, at each command and response (group-records.ts).
  *  - `votes-only-with-state`: a member whose machine has yet to restore the state has no vote (sim-host.ts).
@@ -11,7 +12,7 @@
  *  - `no-directory-left`: each host then has the directories of its members, and no others.
  *  - `leaders-spread`: each group is then led by its first host, and as many new groups as there are hosts get different leaders.
  */
-import { formatId, SeededRandom } from '@balsa/raft'
+import { BalsaError, formatId, SeededRandom } from '@balsa/raft'
 import { acrossGroups, cut } from '../faults/fault.js'
 import { Nemesis } from '../faults/nemesis.js'
 import { Survival } from '../faults/survival.js'
@@ -132,10 +133,12 @@ export class GroupsRun {
     return host !== undefined && users.attempt(() => users.write(host, name, CALL_MS).then(() => users.read(host, name, CALL_MS)))
   }
 
-  /** The groups of the most recent list. */
+  #newestList(): SimHost['list'] | undefined {
+    return runningHosts(this.world).sort((a, b) => b.life.appliedIndex - a.life.appliedIndex)[0]?.list
+  }
+
   #groups() {
-    const hosts = runningHosts(this.world).sort((a, b) => b.life.appliedIndex - a.life.appliedIndex)
-    return [...(hosts[0]?.list.groups.values() ?? [])]
+    return [...(this.#newestList()?.groups.values() ?? [])]
   }
 
   async #insist(call: (host: SimHost) => Promise<unknown>): Promise<void> {
@@ -143,7 +146,8 @@ export class GroupsRun {
   }
 
   async #createOnce(host: SimHost, name: string, hosts: readonly string[] | undefined): Promise<void> {
-    if (!host.list.groups.has(name)) await this.#users.create(host, name, hosts, CALL_MS)
+    await this.#users.undrainAll(host, CALL_MS)
+    if (host.life.alive && !host.list.groups.has(name)) await this.#users.create(host, name, hosts, CALL_MS)
   }
 
   /** An operation takes a few round trips, so the drawn faults rarely hit one. These do. */
@@ -217,6 +221,7 @@ export class GroupsRun {
     this.#users.places = this.#users.places.filter((name) => name !== `m${id}`)
     await this.#insist(async (host) => {
       await this.#vacate(host)
+      if (!host.life.alive) throw new BalsaError('STOPPED', 'the host has ended')
       await host.call(CALL_MS, (groups, limit) => groups.removeHost(`m${id}`, limit, () => Promise.resolve()))
     })
     await this.#changeList([{ type: 'remove', id }], (ids) => !ids.includes(id))
@@ -229,6 +234,14 @@ export class GroupsRun {
   /** Moves the members off the host that is to be removed. */
   async #vacate(host: SimHost): Promise<void> {
     const from = `m${this.#last.id}`
+    await this.#users.undrainAll(host, CALL_MS)
+    // A drain or a rebalance may have put the failing group there, and no move can end without its majority.
+    const hasFailing =
+      host.list.groups
+        .get(FAILING)
+        ?.votes.flat()
+        .some((member) => member.host === from) === true
+    if (hasFailing && host.life.alive) await this.#users.delete(host, FAILING, CALL_MS)
     for (const { name, votes } of [...host.list.groups.values()]) {
       const leaving = votes.find((members) => members.at(-1)?.host === from)
       if (leaving === undefined || !host.life.alive) continue
@@ -258,10 +271,26 @@ export class GroupsRun {
       await this.#restartFailed()
       isDone = await this.#users.attempt(async (host) => {
         await host.call(CALL_MS, (groups, limit) => groups.list({ ...limit, stale: false }))
+        await this.#users.undrainAll(host, CALL_MS)
         if (this.#fate === 'removed') await this.#vacate(host)
       })
+      isDone = (await this.#isRebalanceOver()) && isDone
       for (const group of this.#groups()) if (group.name !== FAILING) isDone = (await this.#serve(group.name)) && isDone
     }
+  }
+
+  /** A move of the failing group may never end. The rebalance is then over once it begins no other. */
+  async #isRebalanceOver(): Promise<boolean> {
+    const pending = (): string | undefined => {
+      const list = this.#newestList()
+      const rebalance = list?.relocations.of(null)
+      return rebalance === undefined || rebalance.end !== undefined ? undefined : JSON.stringify(rebalance.moves)
+    }
+    const before = pending()
+    if (before === undefined) return true
+    await sleep(this.world, 2 * CALL_MS)
+    const moving = this.#groups().filter(({ votes }) => votes.some(({ length }) => length > 1))
+    return pending() === before && moving.length === 1 && moving[0]?.name === FAILING
   }
 
   /** A member stops after an I/O error, as a lone one does. So does a failed copy that no move could take back. */
@@ -284,6 +313,7 @@ export class GroupsRun {
     // The only copy of an unfinished restore may have been on the lost disk.
     if (record.isRestored && record.seen === 0 && this.#fate === 'lost' && users.unfinishedRestores.some(isLost))
       return users.attempt((host) => users.delete(host, name, CALL_MS))
+    if (group.joining?.length || group.leaving?.length) return false
     for (const members of group.votes) {
       if (members.length > 1 || !(await this.#useOn(members[0]?.host, name))) return false
     }
@@ -349,11 +379,11 @@ export class GroupsRun {
 
   #describe(): string {
     const hosts = runningHosts(this.world)
-    const listed = this.#groups().map(({ name, votes }) => {
+    const listed = this.#groups().map(({ name, votes, joining = [], leaving = [] }) => {
       const members = votes.map((each) =>
         each.map(({ id, host, incarnation }) => `${host}:${formatId(id)}${incarnation ? '' : '?'}`).join('>'),
       )
-      return `${name} on ${members.join(' ')}`
+      return `${name} on ${members.join(' ')} joining ${joining.map(formatId).join()} leaving ${leaving.map(formatId).join()}`
     })
     const opened = hosts.flatMap((host) =>
       [...(host.groups?.opened() ?? [])].map(([name, member]) => {

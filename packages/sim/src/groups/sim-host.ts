@@ -90,6 +90,8 @@ export class SimHost implements Service {
       calls: callSettingsOf({ exactlyOnce: NUMBER_RESULTS }, NUMBER_RESULTS),
       replaceLostDisk: true,
       maxGroups: MAX_GROUPS,
+      replicas: 3,
+      zone: `zone ${member.listedId % 3}`,
       openMember: (ports) => this.#open(ports),
       listFolders: async (path) => member.disk.foldersIn(path),
       removeDirectory: (path) => this.life.port.removeDirectory(path),
@@ -144,7 +146,8 @@ export class SimHost implements Service {
     // The failing group's members fail at different commands, so that it passes through a lost quorum.
     const failsAt = name === FAILING ? id : Infinity
     const { failsInRestore, restoreFailureRate } = this.#records
-    const isTarget = this.list.groups.get(name)?.votes.some((members) => members.slice(1).some((each) => each.id === memberId)) === true
+    const { votes = [], joining = [] } = this.list.groups.get(name) ?? {}
+    const isTarget = joining.includes(memberId) || votes.some((members) => members.slice(1).some((each) => each.id === memberId))
     const mayFail = isStaged || (isTarget && record.seen > 0)
     failsInRestore.getOrInsertComputed(memberId, () => mayFail && this.life.member.random.bool(restoreFailureRate))
     let current: AnyReplica | undefined
