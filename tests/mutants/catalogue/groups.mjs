@@ -5,7 +5,7 @@ export const groups = [
   {
     key: 'MG1',
     title: 'the members of a restored group start with its configuration, so those without the state can elect a leader',
-    patches: [['raft/groups/group-list', 'this.#add(command, []);', 'this.#add(command, command.members);']],
+    patches: [['raft/groups/group-list', 'this.#add(command, { founders: [],', 'this.#add(command, { founders: command.members,']],
     swarm: ['groups'],
   },
   {
@@ -43,7 +43,7 @@ export const groups = [
   {
     key: 'MG7',
     title: 'a new group is placed on a host that was added, but has not joined',
-    patches: [['raft/groups/group-host', 'voters.includes(id) ? name : []', 'name']],
+    patches: [['raft/groups/known-hosts', 'voters.includes(id) ? name : []', 'name']],
     swarm: ['groups'],
     tests: ['packages/raft/src/groups'],
   },

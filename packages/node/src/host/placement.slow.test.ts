@@ -29,6 +29,8 @@ function history(machineVersion: number): StateMachine<null, null, string> {
   }
 }
 
+const byText = (a: string, b: string): number => a.localeCompare(b)
+
 type Histories = Host<null, null, string>
 
 async function hostsNamed(...names: string[]) {
@@ -52,7 +54,7 @@ async function hostsNamed(...names: string[]) {
 it('places by zone, drains, rebalances and resizes', { timeout: 60_000 }, async () => {
   const { open } = await hostsNamed('a', 'b', 'c')
   const [a, b] = await Promise.all([open('a', { replicas: 2, zone: 'x' }), open('b', { zone: 'x' }), open('c', { zone: 'y' })])
-  const places = async (): Promise<string[]> => (await a.list()).map(({ hosts }) => hosts.toSorted().join('')).toSorted()
+  const places = async (): Promise<string[]> => (await a.list()).map(({ hosts }) => hosts.toSorted(byText).join('')).toSorted(byText)
   const openedOnB: string[] = []
   b.on('opened', ({ group }) => openedOnB.push(group))
   for (const name of ['g', 'h']) await a.create(name)

@@ -43,6 +43,13 @@ describe("a host's events", () => {
     expect(seen).toEqual(['opened', 'gainedLead'])
   })
 
+  it('begin with what happens after the listener is added', async () => {
+    const { hosts, a } = await withGroup('abc')
+    const seen = eventsOn(a)
+    await hosts.run(a.groups.delete('g', hosts.limit))
+    expect(seen.filter((type) => type !== 'lostLead')).toEqual(['closed'])
+  })
+
   it('report a failure once, with its error', async () => {
     const { hosts, a, seen } = await alone()
     const failure = new Promise((resolve) => a.groups.on('failed', resolve))

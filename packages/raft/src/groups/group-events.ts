@@ -27,20 +27,25 @@ export interface Observation {
   readonly error: BalsaError | null
 }
 
+interface Source {
+  names(): Iterable<string>
+  observe(name: string): Observation
+}
+
 export const NOTHING: Observation = { open: null, leads: false, error: null }
 const TYPES: readonly GroupEvent['type'][] = ['opened', 'closed', 'failed', 'gainedLead', 'lostLead']
 
 export class GroupEvents {
   readonly #clock: Clock
-  readonly #observe: (name: string) => Observation
+  readonly #source: Source
   readonly #listeners = new Set<(event: GroupEvent) => void>()
   readonly #reported = new Map<string, Observation>()
   /** The event that is being delivered, and those that follow it. */
   #pending: GroupEvent[] = []
 
-  constructor(clock: Clock, observe: (name: string) => Observation) {
+  constructor(clock: Clock, source: Source) {
     this.#clock = clock
-    this.#observe = observe
+    this.#source = source
   }
 
   /** Throws INVALID. */
@@ -50,17 +55,27 @@ export class GroupEvents {
     const entry = (event: GroupEvent): void => {
       if (event.type === type) listener(event as Parameters<typeof listener>[0])
     }
+    // Nothing is observed without a listener, so note first what has happened before this one.
+    if (this.#listeners.size === 0) this.#compareAll()
     this.#listeners.add(entry)
     return { [Symbol.dispose]: () => void this.#listeners.delete(entry) }
   }
 
-  /** Reports the changes of these groups, and of those that were reported earlier. */
-  checkAll(names: Iterable<string>): void {
-    for (const name of new Set([...this.#reported.keys(), ...names])) this.check(name)
+  /** Reports what has changed in any group. */
+  checkAll(): void {
+    if (this.#listeners.size > 0) this.#compareAll()
   }
 
   check(group: string): void {
-    const [before, now] = [this.#reported.get(group) ?? NOTHING, this.#observe(group)]
+    if (this.#listeners.size > 0) this.#compare(group)
+  }
+
+  #compareAll(): void {
+    for (const name of new Set([...this.#reported.keys(), ...this.#source.names()])) this.#compare(name)
+  }
+
+  #compare(group: string): void {
+    const [before, now] = [this.#reported.get(group) ?? NOTHING, this.#source.observe(group)]
     if (now.open === null && now.error === null) this.#reported.delete(group)
     else this.#reported.set(group, now)
     const isSame = before.open === now.open

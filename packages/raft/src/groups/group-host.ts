@@ -89,12 +89,12 @@ export class GroupHost<Opened extends OpenedMember> {
     this.#reconciler = new Reconciler(ports, {
       afterPass: () => {
         this.#calls.followList()
-        this.#events.checkAll(ports.list.groups.keys())
+        this.#events.checkAll()
         this.#wake()
       },
       onRole: (name) => this.#events.check(name),
     })
-    this.#events = new GroupEvents(ports.clock, (name) => this.#local.observe(name))
+    this.#events = new GroupEvents(ports.clock, { names: () => ports.list.groups.keys(), observe: (name) => this.#local.observe(name) })
     this.#local = new LocalGroups(ports, this.#reconciler)
     this.#placement = new PlacementCalls(ports, this.#reconciler, {
       catchUp: (limit) => this.#catchUp(limit),
@@ -274,7 +274,7 @@ export class GroupHost<Opened extends OpenedMember> {
     this.#closing ??= this.#calls
       .close()
       .then(() => this.#reconciler.close())
-      .then(() => this.#events.checkAll([]))
+      .then(() => this.#events.checkAll())
     this.#wake()
     return this.#closing
   }

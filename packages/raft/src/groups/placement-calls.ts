@@ -161,14 +161,16 @@ export class PlacementCalls<Opened extends OpenedMember> {
     const { list } = this.#ports
     const layout = list.layout()
     const asCandidate = ({ host }: HostedMember): Candidate => ({ host, isUp: isHostUp(this.#ports, host) })
-    const urgency = (member: HostedMember): number =>
-      group.joining?.includes(member.id) === true ? 3 : 2 * Number(!asCandidate(member).isUp) + Number(list.isDrained(member.host)) / 2
+    const isJoining = ({ id }: HostedMember): number => Number(group.joining?.includes(id) === true)
+    const isDrained = ({ host }: HostedMember): number => Number(list.isDrained(host))
     const left = stayingIn(group).flatMap((succession) => (succession.length === 1 ? succession : []))
     if (left.length < count) throw new BalsaError('MEMBERSHIP_PENDING', `${quoted(group.name)} is being moved`)
     const leaving: HostedMember[] = []
     while (leaving.length < count) {
       const staying = hostsOf(group).filter((host) => leaving.every((member) => member.host !== host))
-      left.sort((a, b) => urgency(a) - urgency(b) || byFitness(layout, staying)(asCandidate(a), asCandidate(b)))
+      left.sort(
+        (a, b) => isJoining(a) - isJoining(b) || isDrained(a) - isDrained(b) || byFitness(layout, staying)(asCandidate(a), asCandidate(b)),
+      )
       leaving.push(...left.splice(-1))
     }
     return leaving

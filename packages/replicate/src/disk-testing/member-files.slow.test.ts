@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import type { AppliedVersion } from '@balsa/raft'
 import { TestCluster } from '@balsa/sim'
 import { MACHINE_HOST } from '@balsa/sim/internal'
 import { expect, it, onTestFinished } from 'vitest'
@@ -42,6 +43,21 @@ it.each([1, 2, 3, 4])('a machine on real files survives crashes, a wipe and a ne
   expect(opened.some(({ restores }) => restores > 0)).toBe(true)
   expect(opened.some(({ durable }) => durable.appliedIndex > 0)).toBe(true)
   for (const { closes, directory } of opened) expect([closes, existsSync(directory)]).toEqual([1, false])
+})
+
+it('a change of the version reaches a machine on real files once', async () => {
+  const open = (directory: string): FileSum => {
+    const machine = new FileSum(directory)
+    const applyVersion = (change: AppliedVersion): void => void machine.apply([{ ...change, command: Uint8Array.of(100) }])
+    return Object.assign(machine, { machineVersion: 2, applyVersion })
+  }
+  const cluster = await testCluster({ seed: 1, open, fingerprint: (machine) => String(machine.query('sum')), snapshots })
+  onTestFinished(() => cluster.close())
+  await cluster.propose(Uint8Array.of(1))
+  for (const member of cluster.members) cluster.crash(member)
+  for (const member of cluster.members) cluster.restart(member)
+  await cluster.converge()
+  expect(cluster.members.map((member) => cluster.query(member, 'sum'))).toEqual([101, 101, 101])
 })
 
 it.each([1, 2, 3, 4, 5, 6])('with exactlyOnce, each command takes effect once through crashes and a wipe (seed %i)', async (seed) => {

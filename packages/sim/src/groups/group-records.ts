@@ -69,6 +69,8 @@ export class GroupRecords {
   readonly byId = new Map<number, GroupRecord>()
   /** The states that were given to `restore`, by their last number. */
   readonly backups = new Map<number, readonly number[]>()
+  /** The hosts' option. Without it, a new group goes to every host that is not drained. */
+  replicas: number | undefined
   /** The share of new members whose state machines fail in `restore`. */
   restoreFailureRate = 0
   /** For each member that has opened: whether its machine is to fail in `restore`. False once it has held a state. */

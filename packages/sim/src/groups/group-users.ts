@@ -1,5 +1,6 @@
 /** The clients and operators of a run with hosts. Each call goes to any host that runs, and may fail in any way that a user must expect. */
 import { BalsaError, type SeededRandom } from '@balsa/raft'
+import type { GroupInfo } from '@balsa/raft/internal'
 import { Violation } from '../world/violation.js'
 import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
@@ -107,20 +108,26 @@ export class GroupUsers {
     this.onOperation(group?.hosts ?? hosts)
     if (action === 'create') return this.create(host, name, hosts, timeoutMs)
     if (action === 'place') return this.create(host, name, undefined, timeoutMs)
-    if (action === 'resize') return this.#resize(host, name, group?.hosts.length ?? 0, hosts.length, timeoutMs)
     if (action === 'delete') return this.delete(host, name, timeoutMs)
     if (action === 'restore') return this.#restore(host, name, hosts, timeoutMs)
-    const from = random.pick(group?.hosts ?? [])
-    const mayShrink = group?.hosts.length === 4
-    const free = this.places.filter((place) => mayShrink || place === from || group?.hosts.includes(place) !== true)
-    if (group?.moves.length !== 0) this.#world.coverage.hit('group moved during a move')
+    if (group === undefined) return
+    return action === 'resize' ? this.#resize(host, group, hosts.length, timeoutMs) : this.#moveAny(host, group, timeoutMs)
+  }
+
+  async #moveAny(host: SimHost, { name, hosts, moves }: GroupInfo, timeoutMs: number): Promise<void> {
+    const random = this.#random
+    const from = random.pick(hosts)
+    const mayShrink = hosts.length === 4
+    const free = this.places.filter((place) => mayShrink || place === from || !hosts.includes(place))
+    if (moves.length > 0) this.#world.coverage.hit('group moved during a move')
     if (free.length === 0) return
     const to = random.pick(free)
     await this.move(host, name, from, to, timeoutMs)
-    if (to !== from && group?.hosts.includes(to) === true) this.#world.coverage.hit('group moved onto one of its hosts')
+    if (to !== from && hosts.includes(to)) this.#world.coverage.hit('group moved onto one of its hosts')
   }
 
-  async #resize(host: SimHost, name: string, size: number, replicas: number, timeoutMs: number): Promise<void> {
+  async #resize(host: SimHost, { name, hosts }: GroupInfo, replicas: number, timeoutMs: number): Promise<void> {
+    const size = hosts.length
     host.trace('resize', `${name} from ${size} to ${replicas}`)
     await host.call(timeoutMs, (groups, limit) => groups.resize(name, { ...limit, replicas }))
     if (replicas !== size) this.#world.coverage.hit(replicas > size ? 'group grown' : 'group shrunk')

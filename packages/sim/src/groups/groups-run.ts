@@ -69,6 +69,7 @@ export class GroupsRun {
     this.#fate = random.pick(['stays', 'removed', 'lost'] as const)
     this.#last = world.member(plan.size)
     // Only a group of three or more outlives a host.
+    this.#records.replicas = this.#fate === 'stays' ? undefined : 3
     this.#users = new GroupUsers(this.#records, random.fork(), this.#fate === 'stays' ? [1, 2, 3, 3, 5] : [3, 3, 5])
     const survival = new Survival(world, () => invariants.configurations.possible(world.founding))
     this.#nemesis = new Nemesis(world, new SimStreams(world.scheduler, random.fork(), world.coverage), plan, survival)

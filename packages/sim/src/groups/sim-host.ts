@@ -90,7 +90,7 @@ export class SimHost implements Service {
       calls: callSettingsOf({ exactlyOnce: NUMBER_RESULTS }, NUMBER_RESULTS),
       replaceLostDisk: true,
       maxGroups: MAX_GROUPS,
-      replicas: 3,
+      replicas: this.#records.replicas,
       zone: `zone ${member.listedId % 3}`,
       openMember: (ports) => this.#open(ports),
       listFolders: async (path) => member.disk.foldersIn(path),
