@@ -38,7 +38,7 @@ describe('calls', () => {
 
   it('says how to take a group off a host when every other host has a member', async () => {
     const { hosts, a } = await withGroup()
-    const hint: unknown = expect.stringContaining('restore it with other hosts')
+    const hint: unknown = expect.stringContaining('call resize')
     await expect(hosts.run(a.groups.move('g', { ...hosts.limit, from: 'c', to: 'b' }))).rejects.toMatchObject({
       code: 'MEMBER_EXISTS',
       hint,
