@@ -75,6 +75,8 @@ export class GroupRecords {
   restoreFailureRate = 0
   /** For each member that has opened: whether its machine is to fail in `restore`. False once it has held a state. */
   readonly failsInRestore = new Map<number, boolean>()
+  /** The members that a list has shown with a vote of their own. A move onto one of the group's hosts has such a target. */
+  readonly voters = new Set<number>()
   readonly failedInRestore = new Set<number>()
   #numbers = 0
 

@@ -98,7 +98,11 @@ export class SimHost implements Service {
     })
     const { onChange } = this.list
     this.list.onChange = () => {
-      for (const group of this.list.groups.values()) this.#records.of(group)
+      for (const group of this.list.groups.values()) {
+        this.#records.of(group)
+        const holders = group.votes.flatMap(([holder]) => holder?.id ?? [])
+        for (const id of holders) if (![...(group.joining ?? []), ...(group.leaving ?? [])].includes(id)) this.#records.voters.add(id)
+      }
       onChange()
     }
     this.list.onChange()
@@ -148,7 +152,7 @@ export class SimHost implements Service {
     const { failsInRestore, restoreFailureRate } = this.#records
     const { votes = [], joining = [] } = this.list.groups.get(name) ?? {}
     const isTarget = joining.includes(memberId) || votes.some((members) => members.slice(1).some((each) => each.id === memberId))
-    const mayFail = isStaged || (isTarget && record.seen > 0)
+    const mayFail = isStaged || (isTarget && !this.#records.voters.has(memberId) && record.seen > 0)
     failsInRestore.getOrInsertComputed(memberId, () => mayFail && this.life.member.random.bool(restoreFailureRate))
     let current: AnyReplica | undefined
     const beforeState = (isRestored: boolean): Promise<void> | null => {
