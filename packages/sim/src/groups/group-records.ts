@@ -84,10 +84,14 @@ export class GroupRecords {
   readonly backups = new Map<number, readonly number[]>()
   /** The commands of `host.client` that were neither applied nor refused, with the names of their groups. */
   readonly routed = new Map<number, string>()
+  /** The hosts' option. Without it, a new group goes to every host that is not drained. */
+  replicas: number | undefined
   /** The share of new members whose state machines fail in `restore`. */
   restoreFailureRate = 0
   /** For each member that has opened: whether its machine is to fail in `restore`. False once it has held a state. */
   readonly failsInRestore = new Map<number, boolean>()
+  /** The members that a list has shown with a vote of their own. A move onto one of the group's hosts has such a target. */
+  readonly voters = new Set<number>()
   readonly failedInRestore = new Set<number>()
   #numbers = 0
 

@@ -1,5 +1,6 @@
 /** The clients and operators of a run with hosts. Each call goes to any host that runs, and may fail in any way that a user must expect. */
 import { BalsaError, type SeededRandom } from '@balsa/raft'
+import type { GroupInfo } from '@balsa/raft/internal'
 import { Violation } from '../world/violation.js'
 import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
@@ -47,6 +48,7 @@ export class GroupUsers {
       ...[...NAMES, ...NAMES].map((name) => this.#repeat(200, routedClient(name))),
       ...[...NAMES, ...NAMES, FAILING].map((name) => this.#repeat(200, client(name))),
       ...NAMES.map((name) => this.#repeat(random.pick([50, 500, 2000]), (host) => this.#operate(host, name, timeoutMs()))),
+      this.#repeat(random.pick([1000, 10_000]), (host) => this.#relocate(host, timeoutMs())),
     ])
   }
 
@@ -105,19 +107,64 @@ export class GroupUsers {
     if (listed !== undefined && this.#records.of(listed).isDeleted)
       this.#world.fail(new Violation('deleted-group-stays-gone', `${host.name} lists the deleted group ${name}`))
     const hosts = random.shuffle(this.places).slice(0, random.pick(this.#sizes))
-    const action = random.pick(group === undefined ? ['create', 'create', 'restore'] : ['move', 'move', 'move', 'delete', 'restore'])
+    const action = random.pick(
+      group === undefined ? ['create', 'create', 'place', 'restore'] : ['move', 'move', 'move', 'resize', 'resize', 'delete', 'restore'],
+    )
     this.onOperation(group?.hosts ?? hosts)
     if (action === 'create') return this.create(host, name, hosts, timeoutMs)
+    if (action === 'place') return this.create(host, name, undefined, timeoutMs)
     if (action === 'delete') return this.delete(host, name, timeoutMs)
     if (action === 'restore') return this.#restore(host, name, hosts, timeoutMs)
-    const from = random.pick(group?.hosts ?? [])
-    const mayShrink = group?.hosts.length === 4
-    const free = this.places.filter((place) => mayShrink || place === from || group?.hosts.includes(place) !== true)
-    if (group?.moves.length !== 0) this.#world.coverage.hit('group moved during a move')
+    if (group === undefined) return
+    return action === 'resize' ? this.#resize(host, group, hosts.length, timeoutMs) : this.#moveAny(host, group, timeoutMs)
+  }
+
+  async #moveAny(host: SimHost, { name, hosts, moves }: GroupInfo, timeoutMs: number): Promise<void> {
+    const random = this.#random
+    const from = random.pick(hosts)
+    const mayShrink = hosts.length === 4
+    const free = this.places.filter((place) => mayShrink || place === from || !hosts.includes(place))
+    if (moves.length > 0) this.#world.coverage.hit('group moved during a move')
     if (free.length === 0) return
     const to = random.pick(free)
     await this.move(host, name, from, to, timeoutMs)
-    if (to !== from && group?.hosts.includes(to) === true) this.#world.coverage.hit('group moved onto one of its hosts')
+    if (to !== from && hosts.includes(to)) this.#world.coverage.hit('group moved onto one of its hosts')
+  }
+
+  async #resize(host: SimHost, { name, hosts }: GroupInfo, replicas: number, timeoutMs: number): Promise<void> {
+    const size = hosts.length
+    host.trace('resize', `${name} from ${size} to ${replicas}`)
+    await host.call(timeoutMs, (groups, limit) => groups.resize(name, { ...limit, replicas }))
+    if (replicas !== size) this.#world.coverage.hit(replicas > size ? 'group grown' : 'group shrunk')
+  }
+
+  /** Opens a drained host again before it drains the next, so that groups can still be placed. */
+  async #relocate(host: SimHost, timeoutMs: number): Promise<void> {
+    if (this.places.some((place) => host.list.isDrained(place))) return this.undrainAll(host, timeoutMs)
+    this.onOperation(this.places)
+    if (this.#random.bool(0.5)) return this.rebalance(host, timeoutMs)
+    const place = this.#random.pick(this.places)
+    host.trace('drain', place)
+    const hadGroups = await host.call(timeoutMs, async (groups, limit) => {
+      const before = await groups.list({ ...limit, stale: false })
+      await groups.drain(place, limit)
+      return before.some(({ hosts }) => hosts.includes(place))
+    })
+    if (hadGroups) this.#world.coverage.hit('host drained')
+  }
+
+  async undrainAll(host: SimHost, timeoutMs: number): Promise<void> {
+    for (const place of this.places) {
+      if (!host.life.alive || !host.list.isDrained(place)) continue
+      host.trace('undrain', place)
+      await host.call(timeoutMs, (groups, limit) => groups.undrain(place, limit))
+    }
+  }
+
+  async rebalance(host: SimHost, timeoutMs: number): Promise<void> {
+    host.trace('rebalance', '')
+    await host.call(timeoutMs, (groups, limit) => groups.rebalance(limit))
+    this.#world.coverage.hit('hosts rebalanced')
   }
 
   async create(host: SimHost, name: string, hosts: readonly string[] | undefined, timeoutMs: number): Promise<void> {

@@ -90,13 +90,19 @@ export class SimHost implements Service {
       calls: callSettingsOf({ exactlyOnce: NUMBER_RESULTS }, NUMBER_RESULTS),
       replaceLostDisk: true,
       maxGroups: MAX_GROUPS,
+      replicas: this.#records.replicas,
+      zone: `zone ${member.listedId % 3}`,
       openMember: (ports) => this.#open(ports),
       listFolders: async (path) => member.disk.foldersIn(path),
       removeDirectory: (path) => this.life.port.removeDirectory(path),
     })
     const { onChange } = this.list
     this.list.onChange = () => {
-      for (const group of this.list.groups.values()) this.#records.of(group)
+      for (const group of this.list.groups.values()) {
+        this.#records.of(group)
+        const holders = group.votes.flatMap(([holder]) => holder?.id ?? [])
+        for (const id of holders) if (![...(group.joining ?? []), ...(group.leaving ?? [])].includes(id)) this.#records.voters.add(id)
+      }
       onChange()
     }
     this.list.onChange()
@@ -144,8 +150,9 @@ export class SimHost implements Service {
     // The failing group's members fail at different commands, so that it passes through a lost quorum.
     const failsAt = name === FAILING ? id : Infinity
     const { failsInRestore, restoreFailureRate } = this.#records
-    const isTarget = this.list.groups.get(name)?.votes.some((members) => members.slice(1).some((each) => each.id === memberId)) === true
-    const mayFail = isStaged || (isTarget && record.seen > 0)
+    const { votes = [], joining = [] } = this.list.groups.get(name) ?? {}
+    const isTarget = joining.includes(memberId) || votes.some((members) => members.slice(1).some((each) => each.id === memberId))
+    const mayFail = isStaged || (isTarget && !this.#records.voters.has(memberId) && record.seen > 0)
     failsInRestore.getOrInsertComputed(memberId, () => mayFail && this.life.member.random.bool(restoreFailureRate))
     let current: AnyReplica | undefined
     const beforeState = (isRestored: boolean): Promise<void> | null => {
