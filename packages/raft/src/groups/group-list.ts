@@ -101,6 +101,7 @@ type Change =
   | { readonly type: 'beginRelocation'; readonly request: RelocationRequest }
   /** Like `replace`, for the drain or rebalance with this id. Does nothing if that has ended, or has enough moves in flight. */
   | { readonly type: 'relocate'; readonly id: number; readonly name: string; readonly from: MemberId; readonly member: HostedMember }
+  /** While moves are in flight, it only limits a rebalance to their groups. */
   | { readonly type: 'endRelocation'; readonly id: number; readonly problem: string | null }
   | { readonly type: 'undrain'; readonly host: string }
   /** Begins to add or remove members of the group with this id. `size` is the number of its members that the caller has seen. */
@@ -414,8 +415,11 @@ export class GroupList implements StateMachine<ListResult, void, void> {
 
   #endRelocation({ id, problem }: CommandOf<'endRelocation'>): ListResult {
     const relocation = this.#relocations.unfinished.find((each) => each.id === id)
-    if (relocation !== undefined && this.inFlight(relocation).length === 0)
-      this.#relocations.put({ ...relocation, moves: [], failures: [], end: { problem } })
+    if (relocation === undefined) return {}
+    const lastGroups = this.inFlight(relocation).map(({ name }) => name)
+    this.#relocations.put(
+      lastGroups.length > 0 ? { ...relocation, lastGroups } : { ...relocation, moves: [], failures: [], end: { problem } },
+    )
     return {}
   }
 
@@ -584,6 +588,9 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     const ended = moved.slice(0, moved.findIndex((member) => member.id === id) + 1).filter((member) => member.id !== kept)
     const left = moved.filter((member) => !ended.includes(member))
     this.#groups.set(name, { ...group, votes: group.votes.map((succession) => (succession === moved ? left : succession)) })
+    // The loads are uneven again, so a rebalance may move any group.
+    const relocation = this.#relocations.withMoveTo(id)
+    if (relocation !== undefined) this.#relocations.put({ ...relocation, lastGroups: undefined })
     return this.#retire(ended)
   }
 }

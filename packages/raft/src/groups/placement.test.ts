@@ -172,6 +172,17 @@ describe('rebalance', () => {
     expect(placesOn(a).toSorted()).toEqual(['acd', 'acd', 'bcd', 'bcd'])
   })
 
+  it('undoes no later move while it waits for one of its own', async () => {
+    const { hosts, a } = await start('abcd')
+    await fill(hosts, 2, 'abc')
+    const d = hosts.host('d')
+    d.afterRestore = () => new Promise(() => undefined)
+    await expect(hosts.run(a.groups.rebalance({ untilMs: hosts.clock.now() + 5000 }))).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    for (const name of ['h', 'i', 'j']) await hosts.run(a.groups.create(name, { ...hosts.limit, hosts: ['a'] }))
+    await hosts.clock.advanceAsync(10_000)
+    expect(placesOn(a).slice(2)).toEqual(['a', 'a', 'a'])
+  })
+
   it('leaves out a host on which a group fails, and says so', async () => {
     const { hosts, a } = await start('abcde')
     await fill(hosts, 4, 'abc')

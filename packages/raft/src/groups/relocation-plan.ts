@@ -101,14 +101,14 @@ function gainOf(layout: Layout, group: ListedGroup, from: string, to: string): G
 /** Each move spreads a group over more zones, or else evens out the loads. So the moves come to an end. */
 function nextOfRebalance(relocation: Relocation, facts: Facts): RelocationStep {
   const { list } = facts
-  const { id, hosts, failures } = relocation
+  const { id, hosts, failures, lastGroups } = relocation
   const layout = list.layout()
   const up = facts.candidates.flatMap(({ host, isUp }) => (isUp ? host : []))
   const usable = up.filter((host) => failures.every((failure) => failure.host !== host))
   // A difference of one group would only change sides.
   let best: { readonly gain: Gain; readonly step?: RelocationStep } = { gain: { inZone: 0, load: 1 } }
   const withRoom = usable.filter((host) => list.refusalToPlace(null, host) === null)
-  for (const group of list.groups.values()) {
+  for (const group of lastGroups?.flatMap((name) => list.groups.get(name) ?? []) ?? list.groups.values()) {
     if (group.votes.some(({ length }) => length > 1) || resizedIn(group).length > 0 || !hasMajorityUp(group, facts)) continue
     for (const from of group.votes.flat().filter(({ host }) => up.includes(host))) {
       for (const to of withRoom.filter((host) => !isOn(group, host))) {
@@ -118,7 +118,8 @@ function nextOfRebalance(relocation: Relocation, facts: Facts): RelocationStep {
     }
   }
   if (best.step !== undefined) return best.step
-  if (list.inFlight(relocation).length > 0 || facts.candidates.some(({ host, isUp }) => !isUp && hosts.includes(host))) return 'wait'
+  const awaitsHost = facts.candidates.some(({ host, isUp }) => !isUp && hosts.includes(host))
+  if (awaitsHost || (lastGroups !== undefined && list.inFlight(relocation).length > 0)) return 'wait'
   const failure = failures.at(-1)
   return { type: 'endRelocation', id, problem: failure === undefined ? null : describeFailure(failure) }
 }

@@ -27,6 +27,11 @@ export interface Relocation {
   /** Its latest moves. Some may have ended. */
   readonly moves: readonly BegunMove[]
   readonly failures: readonly FailedMove[]
+  /**
+   * Present once a rebalance only waits for its last moves: their groups. It moves no others, because such a move can take long, and an
+   * operator's later choices must stand.
+   */
+  readonly lastGroups?: readonly string[] | undefined
   /** Present once it has ended. `problem` says what it has left undone. */
   readonly end?: { readonly problem: string | null }
 }
