@@ -84,7 +84,7 @@ export class GroupHost<Opened extends OpenedMember> {
       catchUp: (options) => this.#catchUp(options),
       tryToCatchUp: (limit) => this.#tryToCatchUp(limit),
       isListRecent: () => this.#reconciler.hasCaughtUp,
-      machineVersion: () => this.#reconciler.machineVersion ?? 1,
+      machineVersion: () => this.#reconciler.machineVersion,
       memberWith: (id) => this.#local.memberWith(id),
     })
     this.#reconciler = new Reconciler(ports, {
@@ -101,6 +101,7 @@ export class GroupHost<Opened extends OpenedMember> {
     this.#placement = new PlacementCalls(ports, this.#reconciler, {
       catchUp: (limit) => this.#catchUp(limit),
       until: (find, limit, late) => this.#until(find, limit, late),
+      servingMembers: (group, timeoutMs) => this.#calls.routeTo(group).servingMembers(timeoutMs),
       untilGone: (result, limit, late) => this.#untilGone(result, limit, late),
     })
   }

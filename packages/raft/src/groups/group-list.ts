@@ -101,7 +101,7 @@ type Change =
   | { readonly type: 'beginRelocation'; readonly request: RelocationRequest }
   /** Like `replace`, for the drain or rebalance with this id. Does nothing if that has ended, or has enough moves in flight. */
   | { readonly type: 'relocate'; readonly id: number; readonly name: string; readonly from: MemberId; readonly member: HostedMember }
-  /** While moves are in flight, it only limits a rebalance to their groups. */
+  | { readonly type: 'limitRelocation'; readonly id: number; readonly lastGroups: readonly string[] }
   | { readonly type: 'endRelocation'; readonly id: number; readonly problem: string | null }
   | { readonly type: 'undrain'; readonly host: string }
   /** Begins to add or remove members of the group with this id. `size` is the number of its members that the caller has seen. */
@@ -128,6 +128,7 @@ const FACT_COMMANDS: ReadonlySet<Change['type']> = new Set([
   'place',
   'beginRelocation',
   'relocate',
+  'limitRelocation',
   'endRelocation',
   'undrain',
   'resize',
@@ -375,6 +376,9 @@ export class GroupList implements StateMachine<ListResult, void, void> {
         return {}
       case 'relocate':
         return this.#relocate(command)
+      case 'limitRelocation':
+        this.#relocations.limit(command.id, command.lastGroups)
+        return {}
       case 'endRelocation':
         return this.#endRelocation(command)
       case 'undrain':
@@ -415,11 +419,8 @@ export class GroupList implements StateMachine<ListResult, void, void> {
 
   #endRelocation({ id, problem }: CommandOf<'endRelocation'>): ListResult {
     const relocation = this.#relocations.unfinished.find((each) => each.id === id)
-    if (relocation === undefined) return {}
-    const lastGroups = this.inFlight(relocation).map(({ name }) => name)
-    this.#relocations.put(
-      lastGroups.length > 0 ? { ...relocation, lastGroups } : { ...relocation, moves: [], failures: [], end: { problem } },
-    )
+    if (relocation !== undefined && this.inFlight(relocation).length === 0)
+      this.#relocations.put({ ...relocation, moves: [], failures: [], end: { problem } })
     return {}
   }
 
@@ -589,8 +590,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     const left = moved.filter((member) => !ended.includes(member))
     this.#groups.set(name, { ...group, votes: group.votes.map((succession) => (succession === moved ? left : succession)) })
     // The loads are uneven again, so a rebalance may move any group.
-    const relocation = this.#relocations.withMoveTo(id)
-    if (relocation !== undefined) this.#relocations.put({ ...relocation, lastGroups: undefined })
+    this.#relocations.limit(this.#relocations.withMoveTo(id)?.id, undefined)
     return this.#retire(ended)
   }
 }

@@ -1,6 +1,7 @@
 /** The calls with which the hosts choose where groups live. Like a host's other calls, each records its change, and then waits. */
 import { BalsaError } from '@balsa/util/internal'
 import { hasRule } from '../base/version-rules.js'
+import type { MemberId } from '../base/types.js'
 import { drawId } from '../member/draw-id.js'
 import {
   type HostedMember,
@@ -30,12 +31,16 @@ interface Waits {
   catchUp(limit: Limit): Promise<void>
   /** Waits until `find` returns a value or throws. */
   until<Value>(find: () => Value | undefined, limit: Limit, late: () => BalsaError): Promise<Value>
+  /** Returns the members whose state machines catch up with a leader in this time. */
+  servingMembers(group: ListedGroup, timeoutMs: number): Promise<readonly MemberId[]>
   /** Waits until the hosts that can be reached have deleted these members. */
   untilGone(result: ListResult, limit: Limit, late: BalsaError): Promise<void>
 }
 
 /** How long a host's first placements wait for the hosts that start with it to declare their zones. */
 const DECLARATIONS_MS = 3000
+/** How long a resize waits for the members to say that they work. It covers an election. */
+const SURVEY_MS = 5000
 
 export const unfinished = (what: string, detail = ''): BalsaError =>
   new BalsaError('OUTCOME_UNKNOWN', `${what} is recorded, but has not finished yet${detail}`, {
@@ -134,7 +139,7 @@ export class PlacementCalls<Opened extends OpenedMember> {
     const occupied = group.votes.flat().flatMap(({ host }) => (hostsOf(group).includes(host) ? [] : host))
     const hosts = replicas > size ? this.choose(name, replicas, hostsOf(group), occupied) : []
     const added = hosts.map((host) => this.#reconciler.newMember(host))
-    const removed = this.#chooseLeaving(group, size - replicas).map((member) => member.id)
+    const removed = replicas < size ? await this.#chooseLeaving(group, size - replicas, limit) : []
     if (replicas !== size)
       await this.#record('resize', { type: 'resize', name, id, size, added, removed, hostIds: idsOf(this.#ports, hosts) }, limit)
     const late = unfinished(`the resize of ${quoted(name)}`)
@@ -156,9 +161,11 @@ export class PlacementCalls<Opened extends OpenedMember> {
     await this.#waits.untilGone({ retired: group.votes.flat() }, limit, late)
   }
 
-  /** First the members that have yet to join, then those on drained hosts, and then those that would be placed last. */
-  #chooseLeaving(group: ListedGroup, count: number): HostedMember[] {
-    const { list } = this.#ports
+  /** First the members that have yet to join, then those that do not work, those on drained hosts, and those that would be placed last. */
+  async #chooseLeaving(group: ListedGroup, count: number, { untilMs }: Limit): Promise<MemberId[]> {
+    const { list, clock } = this.#ports
+    const serving = await this.#waits.servingMembers(group, Math.max(1, Math.ceil(Math.min(SURVEY_MS, (untilMs - clock.now()) / 2))))
+    const isBroken = ({ id }: HostedMember): number => Number(!serving.includes(id))
     const layout = list.layout()
     const asCandidate = ({ host }: HostedMember): Candidate => ({ host, isUp: isHostUp(this.#ports, host) })
     const isJoining = ({ id }: HostedMember): number => Number(group.joining?.includes(id) === true)
@@ -169,11 +176,15 @@ export class PlacementCalls<Opened extends OpenedMember> {
     while (leaving.length < count) {
       const staying = hostsOf(group).filter((host) => leaving.every((member) => member.host !== host))
       left.sort(
-        (a, b) => isJoining(a) - isJoining(b) || isDrained(a) - isDrained(b) || byFitness(layout, staying)(asCandidate(a), asCandidate(b)),
+        (a, b) =>
+          isJoining(a) - isJoining(b) ||
+          isBroken(a) - isBroken(b) ||
+          isDrained(a) - isDrained(b) ||
+          byFitness(layout, staying)(asCandidate(a), asCandidate(b)),
       )
       leaving.push(...left.splice(-1))
     }
-    return leaving
+    return leaving.map(({ id }) => id)
   }
 
   async #record(call: string, command: ListCommand, limit: Limit): Promise<void> {

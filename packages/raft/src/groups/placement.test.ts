@@ -2,8 +2,8 @@
 import { BalsaError } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
 import { backup, directoriesOn, ignore, listOn, settle } from './group-fixtures.test-support.js'
-import { hostsOf } from './group-list.js'
-import { type TestHost, TestHosts } from './hosts.test-support.js'
+import { encodeJson, hostsOf } from './group-list.js'
+import { POISON, type TestHost, TestHosts } from './hosts.test-support.js'
 
 /** Starts hosts with `replicas: 3`. Each letter of `zones` is the zone of the host at that position. */
 async function start(names: string, zones = ''): Promise<{ hosts: TestHosts; a: TestHost }> {
@@ -192,7 +192,38 @@ describe('rebalance', () => {
   })
 })
 
+it('a drain and a rebalance leave out a group that has failed, and move the others', async () => {
+  const { hosts, a } = await start('abcd')
+  await hosts.run(a.groups.create('failed', { ...hosts.limit, hosts: ['a'] }))
+  await hosts.write('a', 'failed', POISON).catch(ignore)
+  await fill(hosts, 2, 'abc')
+  await hosts.run(a.groups.rebalance(hosts.limit))
+  await expect(hosts.run(a.groups.drain('a', hosts.limit))).rejects.toMatchObject({
+    code: 'ABORTED',
+    message: expect.stringContaining('"failed"'),
+  })
+  expect({ places: placesOn(a), moves: movesOn(a) }).toEqual({ places: ['a', 'bcd', 'bcd'], moves: 0 })
+})
+
 describe('resize', () => {
+  it.each(['abc', 'abcd'])('removes the member that has failed from %s', async (on) => {
+    const { hosts, a } = await start('abcd')
+    await fill(hosts, 1, on)
+    await hosts.write('b', 'g0', POISON).catch(ignore)
+    await settle(hosts)
+    await hosts.run(a.groups.resize('g0', { ...hosts.limit, replicas: on.length - 1 }))
+    expect(placesOn(a)).toEqual([on.slice(1)])
+  })
+
+  it('removes the member on a host that is down before the one on a drained host', async () => {
+    const { hosts, a } = await start('abc')
+    await fill(hosts, 1, 'abc')
+    await hosts.run(a.groups.drain('c', hosts.limit)).catch(ignore)
+    await hosts.run(hosts.host('b').close())
+    await hosts.run(a.groups.resize('g0', { ...hosts.limit, replicas: 2 }))
+    expect(placesOn(a)).toEqual(['ac'])
+  })
+
   it('grows and shrinks a group that serves', async () => {
     const { hosts, a } = await start('abcde')
     await fill(hosts, 1, 'a')
@@ -236,10 +267,14 @@ describe('resize', () => {
   it('gives up no copy while the members that stay do not work', async () => {
     const { hosts, a } = await start('abc')
     await fill(hosts, 1, 'abc')
-    const [staying = ''] = a.list.groups.get('g0')?.votes.map(([member]) => member?.host) ?? []
-    await hosts.run((await hosts.replica(staying, 'g0')).close())
-    const shrinking = a.groups.resize('g0', { untilMs: hosts.clock.now() + 8000, replicas: 1 })
-    await expect(hosts.run(shrinking)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    const { id, votes = [] } = a.list.groups.get('g0') ?? {}
+    const [staying, ...leaving] = votes.flat()
+    // The member stops after `resize` has chosen to keep it, and before that choice is recorded.
+    await hosts.run((await hosts.replica(staying?.host ?? '', 'g0')).close())
+    const command = { type: 'resize', name: 'g0', id, size: 3, added: [], removed: leaving.map((member) => member.id) }
+    await hosts.run(a.listMember.replica.propose(encodeJson(command)))
+    await hosts.clock.advanceAsync(8000)
+    expect(a.list.groups.get('g0')?.leaving).toHaveLength(2)
     expect(await Promise.all(hosts.all.map(directoriesOn))).toEqual([1, 1, 1])
   })
 })

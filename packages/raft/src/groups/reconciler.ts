@@ -91,6 +91,8 @@ export class Reconciler<Opened extends OpenedMember> {
   readonly #fileWork = new Set<Promise<unknown>>()
   readonly #timers = new Set<Timer>()
   readonly #leftovers: Leftovers
+  /** By the id of a drain or rebalance: the groups that this host, as the list's leader, has found not to serve. */
+  readonly #unserved = new Map<number, Set<string>>()
   #hasSwept = false
   #opening = 0
   #isPassDue = false
@@ -350,14 +352,16 @@ export class Reconciler<Opened extends OpenedMember> {
     const next = (): RelocationStep => {
       const relocation = list.relocations.of(drains)
       if (relocation === undefined || relocation.end !== undefined) return 'wait'
-      return nextRelocationStep(relocation, { list, candidates: candidatesOf(ports), isUp: (host) => isHostUp(ports, host) })
+      const unserved = this.#unserved.get(relocation.id) ?? new Set()
+      return nextRelocationStep(relocation, { list, unserved, candidates: candidatesOf(ports), isUp: (host) => isHostUp(ports, host) })
     }
     if (this.#steps.has(`${kind} ${HOST}`) || ports.listReplica().status().role !== 'leader' || next() === 'wait') return
     this.#step(kind, HOST, async () => {
       // A new leader may not have applied its predecessor's steps yet.
       await ports.listReplica().waitFor('caught-up', STEP)
       const step = next()
-      if (step === 'wait') return
+      if (step === 'wait' || (step.type === 'move' && !(await this.#mayRelocate(step.id, step.name)))) return
+      if (step.type === 'endRelocation') this.#unserved.delete(step.id)
       await this.record(
         step.type === 'move'
           ? {
@@ -371,6 +375,18 @@ export class Reconciler<Opened extends OpenedMember> {
           : step,
       )
     })
+  }
+
+  async #mayRelocate(relocation: number, name: string): Promise<boolean> {
+    const { clock, list } = this.#ports
+    const group = list.groups.get(name)
+    try {
+      if (group !== undefined) await this.#hooks.untilServing(group, { untilMs: clock.now() + CHECK_MS })
+      return group !== undefined
+    } catch {
+      this.#unserved.getOrInsert(relocation, new Set()).add(name)
+      return false
+    }
   }
 
   #advanceMove(group: ListedGroup, succession: Succession): void {

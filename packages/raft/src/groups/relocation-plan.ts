@@ -8,7 +8,7 @@ import { MAX_MOVES, type Relocation } from './relocations.js'
 
 export type RelocationStep =
   | { readonly type: 'move'; readonly id: number; readonly name: string; readonly from: HostedMember; readonly to: string }
-  | Extract<ListCommand, { readonly type: 'fail' | 'endRelocation' }>
+  | Extract<ListCommand, { readonly type: 'fail' | 'limitRelocation' | 'endRelocation' }>
   | 'wait'
 
 interface Facts {
@@ -16,6 +16,8 @@ interface Facts {
   /** The hosts that have joined, and are neither drained nor being removed. */
   readonly candidates: readonly Candidate[]
   readonly isUp: (host: string) => boolean
+  /** The groups that were found not to serve, although their hosts are up. A move of one would never end. */
+  readonly unserved: ReadonlySet<string>
 }
 
 const MAX_NAMED = 3
@@ -66,7 +68,7 @@ function nextOfDrain(relocation: Relocation, drained: string, facts: Facts): Rel
   for (const group of left) {
     const { name } = group
     const from = group.votes.map(lastOf).find(({ host }) => host === drained)
-    if (from === undefined || resizedIn(group).includes(from.id)) continue
+    if (from === undefined || resizedIn(group).includes(from.id) || facts.unserved.has(name)) continue
     const targets = targetsFor(group, facts).filter(({ host }) => !failures.some((each) => each.name === name && each.host === host))
     if (targets.length === 0) stuck.push(name)
     const others = hostsOf(group).filter((host) => host !== drained)
@@ -76,7 +78,9 @@ function nextOfDrain(relocation: Relocation, drained: string, facts: Facts): Rel
       .sort((a, b) => inZone(a) - inZone(b) || hasFailed(a) - hasFailed(b) || byFitness(layout, others)(a, b))
     if (to !== undefined && hasMajorityUp(group, facts)) return { type: 'move', id, name, from, to: to.host }
   }
-  if (stuck.length < left.length || facts.list.inFlight(relocation).length > 0) return 'wait'
+  const unserved = left.flatMap(({ name }) => (facts.unserved.has(name) ? name : []))
+  if (stuck.length + unserved.length < left.length || facts.list.inFlight(relocation).length > 0) return 'wait'
+  if (unserved.length > 0) return { type: 'endRelocation', id, problem: `it keeps ${someNames(unserved)}, which no member serves` }
   const failure = failures.findLast(({ name }) => stuck.includes(name))
   const reason = failure === undefined ? '' : `: ${describeFailure(failure)}`
   return { type: 'endRelocation', id, problem: stuck.length === 0 ? null : `no other host can take ${someNames(stuck)}${reason}` }
@@ -109,7 +113,8 @@ function nextOfRebalance(relocation: Relocation, facts: Facts): RelocationStep {
   let best: { readonly gain: Gain; readonly step?: RelocationStep } = { gain: { inZone: 0, load: 1 } }
   const withRoom = usable.filter((host) => list.refusalToPlace(null, host) === null)
   for (const group of lastGroups?.flatMap((name) => list.groups.get(name) ?? []) ?? list.groups.values()) {
-    if (group.votes.some(({ length }) => length > 1) || resizedIn(group).length > 0 || !hasMajorityUp(group, facts)) continue
+    const isChanging = group.votes.some(({ length }) => length > 1) || resizedIn(group).length > 0
+    if (isChanging || facts.unserved.has(group.name) || !hasMajorityUp(group, facts)) continue
     for (const from of group.votes.flat().filter(({ host }) => up.includes(host))) {
       for (const to of withRoom.filter((host) => !isOn(group, host))) {
         const gain = gainOf(layout, group, from.host, to)
@@ -119,7 +124,9 @@ function nextOfRebalance(relocation: Relocation, facts: Facts): RelocationStep {
   }
   if (best.step !== undefined) return best.step
   const awaitsHost = facts.candidates.some(({ host, isUp }) => !isUp && hosts.includes(host))
-  if (awaitsHost || (lastGroups !== undefined && list.inFlight(relocation).length > 0)) return 'wait'
+  if (awaitsHost) return 'wait'
+  const moving = [...new Set(list.inFlight(relocation).map(({ name }) => name))]
+  if (moving.length > 0) return moving.length === lastGroups?.length ? 'wait' : { type: 'limitRelocation', id, lastGroups: moving }
   const failure = failures.at(-1)
   return { type: 'endRelocation', id, problem: failure === undefined ? null : describeFailure(failure) }
 }

@@ -73,6 +73,12 @@ export class Relocations {
     this.#byHost.set(relocation.drains, relocation)
   }
 
+  /** Sets or removes the `lastGroups` of a relocation, unless it has ended. */
+  limit(id: number | undefined, lastGroups: Relocation['lastGroups']): void {
+    const relocation = this.unfinished.find((each) => each.id === id)
+    if (relocation !== undefined) this.put({ ...relocation, lastGroups })
+  }
+
   undrain(host: string): void {
     this.#byHost.delete(host)
   }

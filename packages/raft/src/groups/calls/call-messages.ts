@@ -1,7 +1,7 @@
 /**
  * The calls that a host sends to a member of a group, and their responses. Each is the message of one parcel (link-messages.ts).
  *
- *   requests   (ref | u8 position in REQUEST_TYPES | timeoutMs | index | maxStaleMs + 1, or 0 | machineVersion | bytes payload)*
+ *   requests   (ref | u8 position in REQUEST_TYPES | timeoutMs | index | maxStaleMs + 1, or 0 | machineVersion, or 0 | bytes payload)*
  *   responses  boolean leads | appliedIndex | (ref | u8 position in OUTCOME_TYPES | an error, or: index | term | bytes value)*
  *
  * Numbers are varints. An error is encoded as in replica-messages.ts.
@@ -31,7 +31,7 @@ export interface Request {
   readonly payload: Uint8Array
   readonly index?: number
   readonly maxStaleMs?: number | undefined
-  /** The version that a command needs. */
+  /** The version that a command needs, if the caller knows it. */
   readonly machineVersion?: number | undefined
 }
 
@@ -67,7 +67,7 @@ const writer = new ByteWriter()
 export function encodeRequests(requests: readonly SentRequest[]): Uint8Array {
   writer.reset()
   for (const { ref, timeoutMs, request } of requests) {
-    const { type, index = 0, maxStaleMs = Infinity, machineVersion = 1, payload } = request
+    const { type, index = 0, maxStaleMs = Infinity, machineVersion = 0, payload } = request
     writer.varint(ref)
     writer.u8(REQUEST_TYPES.indexOf(type))
     writer.varint(timeoutMs)
@@ -89,7 +89,7 @@ export function decodeRequests(bytes: Uint8Array): SentRequest[] {
     const timeoutMs = reader.varint('timeoutMs')
     const index = reader.varint('index')
     const staleLimit = reader.varint('maxStaleMs')
-    const machineVersion = reader.varint('machineVersion')
+    const machineVersion = reader.varint('machineVersion') || undefined
     const maxStaleMs = staleLimit === 0 ? undefined : staleLimit - 1
     requests.push({ ref, timeoutMs, request: { type, index, maxStaleMs, machineVersion, payload: reader.bytes('payload') } })
   }

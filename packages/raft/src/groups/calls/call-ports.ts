@@ -56,8 +56,8 @@ export interface CallPorts {
   tryToCatchUp(options: CallOptions & { readonly untilMs: number }): Promise<void>
   /** Whether the list has caught up since the host's start. */
   isListRecent(): boolean
-  /** The lowest `machineVersion` of the state machines that this process has created, or 1. */
-  machineVersion(): number
+  /** The lowest `machineVersion` of the state machines that this process has created, if any. */
+  machineVersion(): number | undefined
   /** Returns this host's member with that id, or why it does not run. */
   memberWith(id: MemberId): Replica | BalsaError
 }

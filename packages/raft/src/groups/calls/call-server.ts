@@ -60,7 +60,7 @@ export class CallServer {
   }
 
   async #run(replica: Replica, request: Request, limit: CallOptions): Promise<Served> {
-    const { type, payload, index = 0, maxStaleMs, machineVersion = 1 } = request
+    const { type, payload, index = 0, maxStaleMs, machineVersion } = request
     switch (type) {
       case 'propose':
       case 'proposeOnce':

@@ -1,5 +1,6 @@
 /** Sends each attempt of a call to the chosen member. Attempts wait here, in order, while no member serves or too many are in flight. */
 import { BalsaError, CallMap, type ErrorCode } from '@balsa/util/internal'
+import type { MemberId } from '../../base/types.js'
 import {
   type CallGuards,
   type CallOptions,
@@ -102,6 +103,10 @@ export class Dispatcher implements Owner {
     this.#waiting.add(attempt, null)
     this.#pump()
     return attempt.outcome.promise
+  }
+
+  survey(timeoutMs: number): Promise<MemberId[]> {
+    return this.#choice.survey(timeoutMs)
   }
 
   /** Refuses the attempts that wait, and all later ones. Those in flight continue. */

@@ -294,6 +294,18 @@ describe('during a deploy', () => {
     expect(await read(client)).toEqual([1, 2])
   })
 
+  it('a command of a host that knows no version waits for the version of the member', async () => {
+    const seen: string[] = []
+    const machineOf = (host: TestHosts['all'][number]) => ({
+      ...byteList(host),
+      machineVersion: 2,
+      applyVersion: () => void seen.push(host.name),
+    })
+    const { clientOn, write } = await start(({ all }) => all.forEach((host) => (host.machine = () => machineOf(host))))
+    await write(clientOn('d'), 1)
+    expect(seen).not.toEqual([])
+  })
+
   it("an old host's commands are served by new members, and a new host must state its versions", async () => {
     const { hosts, clientOn, write } = await start(({ all }) => all.slice(0, 3).forEach(upgrade))
     expect(await write(clientOn('d'), 1)).toBe(1)

@@ -69,11 +69,12 @@ export class GroupClient {
   }
 
   /** The member that serves a command may run an older program, which would take any command for one that it knows. */
-  #versionOf(command: Uint8Array): number {
+  #versionOf(command: Uint8Array): number | undefined {
     const { machineVersion } = this.#versions
     if (machineVersion !== undefined) return versionNeededBy(command, this.#versions, machineVersion)
     const own = this.#calls.ports.machineVersion()
-    if (own === 1) return own
+    // A host that has no machine cannot know its version. The member then takes the command for one of its own.
+    if (own === undefined || own === 1) return own
     throw new BalsaError('INVALID', `this host's state machines have machineVersion ${own}, but the client states none`, {
       hint: 'Pass machineVersion and commandVersion to host.client. Otherwise a member with an older program could accept a new command.',
     })

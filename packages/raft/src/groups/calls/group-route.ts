@@ -5,7 +5,7 @@
  * the same bytes to b, whose session table has the first result.
  */
 import { BalsaError } from '@balsa/util/internal'
-import { asIndex, asTerm } from '../../base/types.js'
+import { asIndex, asTerm, type MemberId } from '../../base/types.js'
 import type { CallGuards, CallOptions } from '../../replica/calls/calls.js'
 import { PendingBytes } from '../../replica/calls/pending-bytes.js'
 import { ProposalLine } from '../../replica/calls/proposal-line.js'
@@ -27,7 +27,7 @@ const PATIENCE = 24
 const STALE_PATIENCE = 4
 
 export interface CommandOptions extends CallOptions {
-  /** The version that the command needs. */
+  /** The version that the command needs, if this host knows it. */
   readonly machineVersion?: number | undefined
 }
 
@@ -104,6 +104,11 @@ export class GroupRoute {
     const request: Request = { type: 'caughtUp', payload: NO_BYTES, index }
     do await this.#send(this.#current, request, limit)
     while (this.exchange.appliedIndex < index)
+  }
+
+  /** Returns the members whose state machines catch up with a leader in this time. */
+  servingMembers(timeoutMs: number): Promise<MemberId[]> {
+    return this.#current.survey(timeoutMs)
   }
 
   /** Refuses the calls that have not been sent, and all later ones. Those in flight end by themselves, or with `exchange.close`. */

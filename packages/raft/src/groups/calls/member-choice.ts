@@ -70,6 +70,16 @@ export class MemberChoice {
     })
   }
 
+  /** Asks every member once, and returns those that can serve. */
+  async survey(timeoutMs: number): Promise<MemberId[]> {
+    const ask = (target: Target): Promise<MemberId[]> =>
+      new Promise((resolve) => {
+        const onOutcome = ({ type }: Outcome): void => resolve(type === 'failed' ? [] : [target.member])
+        this.#exchange.send(target, this.#rules.probe(), timeoutMs, { onOutcome })
+      })
+    return (await Promise.all(this.#reachable().map(ask))).flat()
+  }
+
   onServed(target: Target, leads: boolean): void {
     if (!this.#rules.isPreferred(target, leads) && this.#ports.clock.now() >= this.#askedMs + RECONSIDER_MS) this.#ask()
   }
@@ -84,15 +94,20 @@ export class MemberChoice {
   }
 
   #ask(): void {
-    const { link, clock } = this.#ports
-    this.#askedMs = clock.now()
-    for (const { id: member, host: hostName, incarnation } of this.#rules.members()) {
+    this.#askedMs = this.#ports.clock.now()
+    for (const target of this.#reachable()) if (!this.#asked.has(target.member)) this.#probe(target)
+  }
+
+  #reachable(): Target[] {
+    const { link } = this.#ports
+    return this.#rules.members().flatMap(({ id: member, host: hostName, incarnation }) => {
       const host = link.hostNamed(hostName)
       const version = host === undefined ? null : link.versionOf(host)
-      if (host === undefined || version === null || incarnation === 0 || this.#asked.has(member)) continue
-      if (hasRule(version, 'groupCalls')) this.#probe({ member, host, hostName })
-      else this.lastError ??= new BalsaError('FEATURE_UNAVAILABLE', `${hostName} is at cluster version ${version}, which has no such calls`)
-    }
+      if (host === undefined || version === null || incarnation === 0) return []
+      if (hasRule(version, 'groupCalls')) return { member, host, hostName }
+      this.lastError ??= new BalsaError('FEATURE_UNAVAILABLE', `${hostName} is at cluster version ${version}, which has no such calls`)
+      return []
+    })
   }
 
   #probe(target: Target): void {

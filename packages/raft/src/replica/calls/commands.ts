@@ -23,8 +23,8 @@ export interface RelayedCommand {
   readonly bytes: Uint8Array
   /** Whether `bytes` begin with the header of that process's session. */
   readonly hasSession: boolean
-  /** The version that the command needs, by the program of that process. */
-  readonly machineVersion: number
+  /** The version that the command needs, by the program of that process, if it knows. */
+  readonly machineVersion: number | undefined
 }
 
 interface Parts {

@@ -94,10 +94,10 @@ export class VersionGate {
   }
 
   /** Like `admit`, for a command of a program that may be newer than this member's, and has `stated` which version the command needs. */
-  admitFor(command: Uint8Array, stated: number, options: CallOptions): Promise<void> | null {
+  admitFor(command: Uint8Array, stated: number | undefined, options: CallOptions): Promise<void> | null {
     const { own } = this.#version
     const { core } = this.#parts.driver
-    if (stated > own) return Promise.reject(this.#refusal(stated, [{ id: core.id, version: own }]))
+    if (stated !== undefined && stated > own) return Promise.reject(this.#refusal(stated, [{ id: core.id, version: own }]))
     return this.#admit(command, stated, options)
   }
 
