@@ -6,14 +6,14 @@ async function start(prepare: (hosts: TestHosts) => void = () => undefined) {
   const hosts = new TestHosts('abcde')
   prepare(hosts)
   await hosts.start()
-  const create = (on = 'abc') => hosts.run(hosts.host(on[0]).groups.create('acme', { ...hosts.limit, hosts: on.split('') }))
+  const create = (on = 'abc') => hosts.run(hosts.host(on.charAt(0)).groups.create('acme', { ...hosts.limit, hosts: on.split('') }))
   await create()
   const clientOn = (name: string, versions = {}) => hosts.host(name).groups.client('acme', versions)
   const within = (ms: number) => ({ untilMs: hosts.clock.now() + ms })
   const leader = async () => {
     const replicas = await Promise.all(['a', 'b', 'c'].map((name) => hosts.host(name).groups.group('acme', hosts.limit)))
     await hosts.until(() => replicas.some(({ replica }) => replica.role === 'leader'))
-    return hosts.all[replicas.findIndex(({ replica }) => replica.role === 'leader')]
+    return hosts.host('abc'.charAt(replicas.findIndex(({ replica }) => replica.role === 'leader')))
   }
   return {
     hosts,
@@ -95,7 +95,7 @@ it('keeps writing while every member moves away', async () => {
   const writing = (async () => {
     while (isMoving) expect((await client.propose(Uint8Array.of(1), hosts.limit)).result).toBe(++written)
   })()
-  for (const [from, to] of ['ad', 'be', 'ca']) await hosts.run(hosts.host('e').groups.move('acme', { ...hosts.limit, from, to }))
+  for (const [from = '', to = ''] of ['ad', 'be', 'ca']) await hosts.run(hosts.host('e').groups.move('acme', { ...hosts.limit, from, to }))
   isMoving = false
   await hosts.run(writing)
   expect(await read(client)).toHaveLength(written)
@@ -257,7 +257,7 @@ it('closing the host lets the calls in flight end', async () => {
 it("a stale read on a member's host sees that host's last write, even if the member lags", async () => {
   const { hosts, clientOn, write, read, leader } = await start()
   const lead = await leader()
-  const lagging = hosts.all.find((host) => host !== lead) as typeof lead
+  const lagging = hosts.host(lead.name === 'a' ? 'b' : 'a')
   const client = clientOn(lagging.name)
   expect(await read(client, { consistency: 'stale' })).toEqual([])
   await write(client, 1)

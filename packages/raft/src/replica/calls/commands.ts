@@ -104,9 +104,9 @@ export class Commands<Result> {
     const waiting =
       (header === null ? reservedPrefix(bytes) : null) ?? this.gate.admitFor(header?.command ?? bytes, machineVersion, options)
     if (waiting !== null) await waiting
-    const proposed = await this.#submit<unknown>(this.#own(bytes), { ...options, forward: true })
-    if (header === null) return proposed as Proposed<Result>
-    const outcome = proposed.result as SessionOutcome<Result>
+    const forwarded = { ...options, forward: true }
+    if (header === null) return this.#submit<Result>(this.#own(bytes), forwarded)
+    const { result: outcome } = await this.#submit<SessionOutcome<Result>>(this.#own(bytes), forwarded)
     if (outcome === 'forgotten' || 'result' in outcome) return outcome
     return this.#lostResults?.find(header.session, header.sequence, outcome) ?? outcome
   }

@@ -108,7 +108,8 @@ export class VersionGate {
     try {
       needed = stated !== undefined && !program.commandVersion ? stated : Math.max(stated ?? 1, versionNeededBy(command, program, own))
     } catch (error) {
-      return Promise.reject(error)
+      if (error instanceof BalsaError) return Promise.reject(error)
+      throw error
     }
     // A witness applies no marks, and takes no commands.
     return needed <= required || driver.core.isWitness ? null : this.#untilRaised(needed, options)
