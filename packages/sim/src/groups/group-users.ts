@@ -48,7 +48,7 @@ export class GroupUsers {
       ...[...NAMES, ...NAMES].map((name) => this.#repeat(200, routedClient(name))),
       ...[...NAMES, ...NAMES, FAILING].map((name) => this.#repeat(200, client(name))),
       ...NAMES.map((name) => this.#repeat(random.pick([50, 500, 2000]), (host) => this.#operate(host, name, timeoutMs()))),
-      this.#repeat(random.pick([1000, 10_000]), (host) => this.#relocate(host, timeoutMs())),
+      this.#repeat(random.pick([300, 3000]), (host) => this.#relocate(host, random.pick([300, 8000]))),
     ])
   }
 
@@ -142,15 +142,17 @@ export class GroupUsers {
   async #relocate(host: SimHost, timeoutMs: number): Promise<void> {
     if (this.places.some((place) => host.list.isDrained(place))) return this.undrainAll(host, timeoutMs)
     this.onOperation(this.places)
-    if (this.#random.bool(0.5)) return this.rebalance(host, timeoutMs)
+    if (this.#random.bool(0.3)) return this.rebalance(host, timeoutMs)
     const place = this.#random.pick(this.places)
     host.trace('drain', place)
-    const hadGroups = await host.call(timeoutMs, async (groups, limit) => {
-      const before = await groups.list({ ...limit, stale: false })
-      await groups.drain(place, limit)
-      return before.some(({ hosts }) => hosts.includes(place))
+    const hasGroups = (): boolean =>
+      [...host.list.groups.values()].some(({ name, votes }) => name !== FAILING && votes.flat().some((member) => member.host === place))
+    await host.call(timeoutMs, async (groups, limit) => {
+      await groups.list({ ...limit, stale: false })
+      const hadGroups = hasGroups()
+      // The failing group cannot be moved, so a drain of one of its hosts moves the others, and then throws.
+      await groups.drain(place, limit).finally(() => hadGroups && !hasGroups() && this.#world.coverage.hit('host drained'))
     })
-    if (hadGroups) this.#world.coverage.hit('host drained')
   }
 
   async undrainAll(host: SimHost, timeoutMs: number): Promise<void> {
