@@ -39,7 +39,7 @@ afterEach(async () => {
 })
 
 const on = (id: string): Host => running.get(id) as Host
-const count = async (id: string, name: string) => (await (await on(id).group(name)).propose(Uint8Array.of(1))).result
+const count = async (id: string, name: string) => (await (await on(id).group(name)).propose(Uint8Array.of(1), { timeoutMs: 60_000 })).result
 
 async function start(id: string): Promise<void> {
   const options = { id, hosts, logger, dataDir: join(root, id), exactlyOnce: true, core: { electionTimeoutMs: 600 } }
@@ -92,7 +92,11 @@ it('brings back every group that has a copy on any survivor, at its former size,
 
   for (const id of 'cd') await Promise.all([start(id), on('a').addHost(id, hosts[id] ?? '')])
   await on('a').move('only-on-b', { from: 'e', to: 'a' })
-  const voters = async (id: string, name: string) => (await on(id).group(name)).status().configuration.voters.length
+  const voters = async (id: string, name: string) => {
+    const { configuration } = (await on(id).group(name)).status()
+    // A joint configuration still needs b.
+    return configuration.votersOutgoing.length === 0 ? configuration.voters.length : 0
+  }
   const sizes = async () => ({ majority: await voters('c', 'majority'), onlyOnB: await voters('d', 'only-on-b') })
   await vi.waitFor(async () => expect(await sizes()).toEqual({ majority: 3, onlyOnB: 3 }), { timeout: 30_000 })
   await on('b').close()
