@@ -5,10 +5,7 @@ import { mkdtempDisposable, open, writeFile } from 'node:fs/promises'
 import { backup, DatabaseSync } from 'node:sqlite'
 import { COMMANDS, parse, SCHEMA, statement } from './ledger.mjs'
 
-export const VERSIONS = {
-  machineVersion: Math.max(...COMMANDS.values().map(({ version }) => version)),
-  commandVersion: (command) => parse(command).version,
-}
+export const VERSIONS = { machineVersion: Math.max(...COMMANDS.values().map((c) => c.version)), commandVersion: (c) => parse(c).version }
 
 function connect(file) {
   const db = new DatabaseSync(file, { timeout: 60_000 })
