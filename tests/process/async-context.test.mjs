@@ -101,6 +101,10 @@ const REPLICA_CALLBACKS = {
     a.handlePeerCalls(name, async (bytes) => spy() ?? bytes) && other(() => b.callPeer(a.id, name, Uint8Array.of(1))),
 }
 
+const HOST_CALLBACKS = {
+  'Host.on.listener': (host, spy, name) => host.on('opened', spy) && other(() => host.create(name)),
+}
+
 const TEST_CLUSTER_CALLBACKS = {
   'ReplicatedTestCluster.read.reader': (cluster, spy) => cluster.read(spy),
   'ReplicatedTestCluster.query.reader': (cluster, spy) => cluster.query(1, spy),
@@ -142,7 +146,7 @@ const PORTS = [
 
 test('this file lists every callback of the public API', async () => {
   const { publicCallbacks } = await import('./public-callbacks.mjs')
-  const tables = { ...STORE_CALLBACKS, ...REPLICATE_CALLBACKS, ...REPLICA_CALLBACKS, ...TEST_CLUSTER_CALLBACKS }
+  const tables = { ...STORE_CALLBACKS, ...REPLICATE_CALLBACKS, ...REPLICA_CALLBACKS, ...HOST_CALLBACKS, ...TEST_CLUSTER_CALLBACKS }
   const listed = Object.keys(tables).flatMap((names) => names.split(' '))
   assert.deepEqual(
     publicCallbacks(PORTS).filter((name) => !OTHERS.some((pattern) => pattern.test(name))),
@@ -297,6 +301,7 @@ test("Host: a group's machine is made in the opener's context, and runs in none"
   await other(() => host.create('acme'))
   await other(async () => (await host.group('acme')).propose(Uint8Array.of(1)))
   assert.deepEqual({ given: [...given], applied: [...applied] }, { given: ['opener'], applied: [undefined] })
+  await checkAll(HOST_CALLBACKS, host)
 })
 
 test('testCluster follows the same rule', LIMIT, async () => {
