@@ -2,20 +2,15 @@
 import { BalsaError } from '@balsa/util/internal'
 import type { Member } from '../base/types.js'
 import { findIdentity, type StoredIdentity } from '../log/identity-file.js'
-import { readSnapshotState } from '../log/snapshot-file.js'
-import { readStore, type StoreOptions, type StoreSurvey } from '../log/survey.js'
+import type { StoreOptions, StoreSurvey } from '../log/survey.js'
 import { labelledKind } from '../member/directory-kind.js'
-import { withFile } from '../ports/with-file.js'
-import { commandsAfter } from '../repair/commands-after.js'
 import { diagnoseStore } from '../repair/diagnosis.js'
 import { isDamage, nullIfDamaged } from '../repair/files.js'
-import { EXACTLY_ONCE_TAG } from '../replica/sessions/session-format.js'
-import { SessionMachine } from '../replica/sessions/session-machine.js'
-import { MachineVersion } from '../replica/versions/machine-version.js'
-import { GroupList, LIST_RESULTS } from './group-list.js'
+import type { GroupList } from './group-list.js'
 import { findMembers, pathsOf } from './member-files.js'
 import { type MemberLabel, readMemberLabel } from './member-label.js'
 import type { HostPorts, OpenedMember } from './ports.js'
+import { readList } from './stopped-host.js'
 
 export type HostFiles = StoreOptions & Pick<HostPorts<OpenedMember>, 'listFolders'>
 
@@ -77,28 +72,6 @@ async function surveyIntact(store: StoreOptions): Promise<StoreSurvey> {
   const found = await diagnoseStore(store, [], () => Promise.resolve(null))
   if (found.damage !== null) throw found.damage
   return found.survey
-}
-
-async function readList(files: HostFiles): Promise<GroupList> {
-  const list = new GroupList()
-  const machine = new SessionMachine(list, EXACTLY_ONCE_TAG, LIST_RESULTS)
-  const version = new MachineVersion(list.machineVersion)
-  async function* withoutMark(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    let isFirst = true
-    for await (const chunk of chunks) {
-      yield isFirst ? version.read(chunk) : chunk
-      isFirst = false
-    }
-  }
-  const { snapshot } = await readStore(files)
-  if (snapshot !== null)
-    await withFile(files.fileSystem.open(snapshot.path, 'read'), (file) =>
-      machine.restore(withoutMark(readSnapshotState(file, files.crc32))),
-    )
-  for await (const entry of commandsAfter(files, snapshot?.meta.index ?? 0)) {
-    if (version.read(entry.command).length > 0) await machine.apply([entry])
-  }
-  return list
 }
 
 /** The host's entry in the list's configuration, from whatever still says it. Its id is 0 if only its name is known. */

@@ -34,7 +34,7 @@ export async function isHostDirectory(store: StoreOptions): Promise<boolean> {
 }
 
 /** Applies the whole log, because a stopped member does not know how much of it is committed. Throws CORRUPT or NEWER_VERSION. */
-export async function readStoppedHost(store: StoreOptions): Promise<StoppedHost> {
+export async function readList(store: StoreOptions): Promise<GroupList> {
   const list = new GroupList()
   const machine = new SessionMachine(list, EXACTLY_ONCE_TAG, LIST_RESULTS)
   const version = versionOf(list)
@@ -47,6 +47,12 @@ export async function readStoppedHost(store: StoreOptions): Promise<StoppedHost>
     if (isVersionMark({ ...entry, type: EntryType.command, payload: entry.command })) version.read(entry.command)
     else await machine.apply([entry])
   }
+  return list
+}
+
+/** Throws as `readList`. */
+export async function readStoppedHost(store: StoreOptions): Promise<StoppedHost> {
+  const list = await readList(store)
   const { identity, configuration } = await surveyStore(store)
   return { list, hostName: configuration.members.find(({ id }) => id === identity.memberId)?.name }
 }
