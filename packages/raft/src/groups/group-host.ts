@@ -12,7 +12,7 @@ import { type GroupInfo, LocalGroups, quoted, whereIs } from './local-groups.js'
 import { restoreFiles } from './member-files.js'
 import { moveOutcome } from './move-outcome.js'
 import { type Limit, PlacementCalls, unfinished } from './placement-calls.js'
-import type { HostPorts, OpenedMember } from './ports.js'
+import { type HostPorts, type OpenedMember, SERVICE } from './ports.js'
 import { Reconciler, unlessRefused } from './reconciler.js'
 import { someNames } from './relocation-plan.js'
 
@@ -46,7 +46,7 @@ function requireName(name: string): void {
 
 /** Faults of the disk keep their codes. */
 function rejectedBackup(name: string, cause: BalsaError): BalsaError {
-  if (!['STATE_MACHINE_FAILED', 'NEWER_VERSION', 'CONFIG'].includes(cause.code)) return cause
+  if (!['STATE_MACHINE_FAILED', 'NEWER_VERSION', 'CONFIG', 'DATA_DIRECTORY'].includes(cause.code)) return cause
   return new BalsaError(
     'INVALID',
     `the state machine of ${quoted(name)} has rejected the backup, and nothing was changed: ${cause.message}`,
@@ -86,6 +86,7 @@ export class GroupHost<Opened extends OpenedMember> {
       isListRecent: () => this.#reconciler.hasCaughtUp,
       machineVersion: () => this.#reconciler.machineVersion,
       memberWith: (id) => this.#local.memberWith(id),
+      serviceOf: (id) => this.#reconciler.members.get(id)?.opened?.[SERVICE],
     })
     this.#reconciler = new Reconciler(ports, {
       afterPass: () => {

@@ -4,7 +4,7 @@ import type { MemberLogger, MemberPorts, ReplicaSettings } from '../member/optio
 import type { CloseOptions, Replica } from '../replica/replica.js'
 import type { TICKS } from '../replica/scheduling/driver-timers.js'
 import type { DECLARED_VERSION } from '../replica/versions/machine-version.js'
-import type { CallSettings } from './calls/call-ports.js'
+import type { CallSettings, GroupService } from './calls/call-ports.js'
 import type { GroupList, ListResult } from './group-list.js'
 import type { SharedLink } from './shared-link.js'
 
@@ -24,7 +24,11 @@ export interface GroupMemberPorts extends Pick<MemberPorts, 'directory' | 'ident
   readonly onReplica: (replica: Replica) => void
 }
 
+/** The key under which a member has its `GroupService`. */
+export const SERVICE: unique symbol = Symbol('service')
+
 export interface OpenedMember {
+  readonly [SERVICE]?: GroupService
   /** Resolves when the member and its state machine have released their files: to null after `close`, or to the fatal error. */
   readonly closed: Promise<BalsaError | null>
   close(options: CloseOptions): Promise<void>

@@ -16,8 +16,9 @@ export const NO_BYTES: Uint8Array = new Uint8Array(0)
  * - `linearizable`, `lease`, `stale`: the payload is a query. A stale read first waits until `index` is applied.
  * - `caughtUp`: succeeds once the member has caught up with a leader. It then waits for `index`, but no longer than its time limit.
  * - `readable`: succeeds once the member can serve a stale read at `index`.
+ * - `service`: the payload is for the member's `GroupService`, and the value is its response.
  */
-const REQUEST_TYPES = ['propose', 'proposeOnce', 'linearizable', 'lease', 'stale', 'caughtUp', 'readable'] as const
+const REQUEST_TYPES = ['propose', 'proposeOnce', 'linearizable', 'lease', 'stale', 'caughtUp', 'readable', 'service'] as const
 
 /**
  * - `done`: the value is the result or the answer, and is empty for a wait.
@@ -33,6 +34,8 @@ export interface Request {
   readonly maxStaleMs?: number | undefined
   /** The version that a command needs, if the caller knows it. */
   readonly machineVersion?: number | undefined
+  /** What a `service` request does. Only the caller needs that, so it is not sent. */
+  readonly effect?: 'command' | 'read' | 'wait'
 }
 
 export interface SentRequest {

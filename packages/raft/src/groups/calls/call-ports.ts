@@ -41,6 +41,12 @@ export function callSettingsOf<Result>(
   }
 }
 
+/** Serves the requests of a layer above a member's replica, such as the commands and queries of a typed program. */
+export interface GroupService {
+  /** Must settle by `untilMs`. Throws UNSUPPORTED if only a member with another program can serve the request. */
+  serve(request: Uint8Array, limit: { readonly untilMs: number }): Promise<Uint8Array>
+}
+
 export interface CallPorts {
   readonly clock: Clock
   readonly random: Random
@@ -60,4 +66,5 @@ export interface CallPorts {
   machineVersion(): number | undefined
   /** Returns this host's member with that id, or why it does not run. */
   memberWith(id: MemberId): Replica | BalsaError
+  serviceOf(id: MemberId): GroupService | undefined
 }

@@ -3,7 +3,6 @@ import { BalsaError, messageOf } from '@balsa/util/internal'
 import type { MemberId } from '../../base/types.js'
 import { tryDecode } from '../../repair/messages.js'
 import { RECOVERY } from '../../replica/apply/recovery.js'
-import type { CallOptions } from '../../replica/calls/calls.js'
 import { RELAY } from '../../replica/calls/commands.js'
 import { MAX_CALL_BYTES } from '../../replica/peers/peer-calls.js'
 import type { ReadOptions } from '../../replica/reads/read-options.js'
@@ -11,7 +10,7 @@ import type { Replica } from '../../replica/replica.js'
 import type { SessionOutcome } from '../../replica/sessions/session-table.js'
 import { type Parcel, ParcelKind } from '../link-messages.js'
 import { decodeRequests, encodeResponses, NO_BYTES, type Outcome, type Request, type Response, type Served } from './call-messages.js'
-import type { CallPorts } from './call-ports.js'
+import type { CallPorts, GroupService } from './call-ports.js'
 import { Gathering } from './gathering.js'
 import { describeThrown } from './thrown.js'
 
@@ -59,7 +58,7 @@ export class CallServer {
     }
   }
 
-  async #run(replica: Replica, request: Request, limit: CallOptions): Promise<Served> {
+  async #run(replica: Replica, request: Request, limit: { readonly untilMs: number }): Promise<Served> {
     const { type, payload, index = 0, maxStaleMs, machineVersion } = request
     switch (type) {
       case 'propose':
@@ -79,7 +78,15 @@ export class CallServer {
         await replica[RECOVERY].wait(limit)
         await replica.waitFor({ index }, limit)
         return served('done')
+      case 'service':
+        return served('done', requireFit(await this.#serviceOf(replica).serve(payload, limit)))
     }
+  }
+
+  #serviceOf({ id }: Replica): GroupService {
+    const service = this.#ports.serviceOf(id)
+    if (service === undefined) throw new BalsaError('UNSUPPORTED', `${this.#ports.name} runs a stateMachine, and no commands`)
+    return service
   }
 
   #applied(outcome: SessionOutcome<unknown>): Served {

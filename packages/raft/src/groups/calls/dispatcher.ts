@@ -22,11 +22,11 @@ const MAX_SENT = 512
 const MAX_SENT_BYTES = 4 * 1024 * 1024
 const LONGEST_MS = 2 ** 30
 /** The refusals that another member may not give. */
-const OF_ONE_MEMBER: readonly ErrorCode[] = ['UNAVAILABLE', 'STOPPED', 'DEADLINE']
+const OF_ONE_MEMBER: readonly ErrorCode[] = ['UNAVAILABLE', 'UNSUPPORTED', 'STOPPED', 'DEADLINE']
 
-const isCommand = ({ type }: Request): boolean => type === 'propose' || type === 'proposeOnce'
+const isCommand = ({ type, effect }: Request): boolean => type === 'propose' || type === 'proposeOnce' || effect === 'command'
 /** A wait may last long, and takes no room from other calls. */
-const isWait = ({ type }: Request): boolean => type === 'caughtUp'
+const isWait = ({ type, effect }: Request): boolean => type === 'caughtUp' || effect === 'wait'
 
 interface Owner {
   ended(attempt: Attempt, outcome: Outcome, leads: boolean): void
@@ -77,7 +77,11 @@ export class Dispatcher implements Owner {
     this.#guards = guards
     this.#exchange = exchange
     this.#patienceMs = rules.patienceMs
-    this.#choice = new MemberChoice(ports, exchange, rules, { isWaiting: () => this.#waiting.size > 0, onChosen: () => this.#pump() })
+    this.#choice = new MemberChoice(ports, exchange, rules, {
+      isWaiting: () => this.#waiting.size > 0,
+      onChosen: () => this.#pump(),
+      onUnsupported: (refusal) => this.#refuseWaiting(refusal),
+    })
   }
 
   get isDown(): boolean {
@@ -113,7 +117,7 @@ export class Dispatcher implements Owner {
   close(refusal: BalsaError): void {
     this.#refusal ??= refusal
     this.#choice.close()
-    for (const attempt of this.#waiting.keys()) this.#fail(attempt, refusal)
+    this.#refuseWaiting(refusal)
   }
 
   ended(attempt: Attempt, outcome: Outcome, leads: boolean): void {
@@ -135,6 +139,10 @@ export class Dispatcher implements Owner {
     if (sent !== null && reason === 'DEADLINE' && !isWait(request)) this.#choice.onFailed(sent.target, refusal)
     this.#fail(attempt, sent !== null && isCommand(request) ? cancelledUnknown(reason, cause) : refusal)
     this.#pump()
+  }
+
+  #refuseWaiting(refusal: BalsaError): void {
+    for (const attempt of this.#waiting.keys()) this.#fail(attempt, refusal)
   }
 
   #unserved(): BalsaError {

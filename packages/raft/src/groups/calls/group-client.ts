@@ -46,7 +46,7 @@ export class GroupClient {
     const refusal = listed && this.#calls.routeTo(listed).refusal(command.length)
     if (refusal) throw refusal
     const copy = copyOfCommand(command)
-    return this.#run(limit, (route) => route.propose(copy, options))
+    return this.run(limit, (route) => route.propose(copy, options))
   }
 
   async read(query: unknown, options: ReadOptions & Limit): Promise<unknown> {
@@ -58,14 +58,14 @@ export class GroupClient {
     if (refusal !== null) throw refusal
     const bytes = this.#calls.ports.calls.values.encode(query)
     if (bytes.length > MAX_CALL_BYTES) throw tooLarge('query', bytes.length, MAX_CALL_BYTES)
-    return this.#run(options, (route) => route.read(bytes, options))
+    return this.run(options, (route) => route.read(bytes, options))
   }
 
   async waitFor(condition: 'caught-up' | { readonly index: number }, limit: Limit): Promise<void> {
     const index = condition === 'caught-up' ? 0 : (condition as { readonly index: number } | null)?.index
     if (index === undefined || !Number.isSafeInteger(index) || index < 0)
       throw new BalsaError('INVALID', "waitFor takes 'caught-up', or { index } with a log index")
-    return this.#run(limit, (route) => route.untilApplied(index, limit))
+    return this.run(limit, (route) => route.untilApplied(index, limit))
   }
 
   /** The member that serves a command may run an older program, which would take any command for one that it knows. */
@@ -102,7 +102,8 @@ export class GroupClient {
     })
   }
 
-  async #run<Value>(limit: Limit, call: (route: GroupRoute) => Promise<Value>): Promise<Value> {
+  /** Makes a call on the group's current route, and repeats it on the next one if a restore has replaced the group. */
+  async run<Value>(limit: Limit, call: (route: GroupRoute) => Promise<Value>): Promise<Value> {
     const { ports } = this.#calls
     // After a restart, the list may still show a group that was deleted while the host was down.
     if (this.#firstId === null && !ports.isListRecent()) await ports.tryToCatchUp(limit)

@@ -39,10 +39,13 @@ export class GroupRoute {
   group: ListedGroup
   isClosed = false
   readonly #ports: CallPorts
+  readonly #guards: CallGuards
   /** Serves all calls but stale reads. It prefers the leader. */
   readonly #current: Dispatcher
   /** Serves stale reads, which need no leader. It prefers this host's own member. */
   readonly #stale: Dispatcher
+  /** Serves the requests for the members' `GroupService`, once there is one. It prefers the leader. */
+  #service: Dispatcher | null = null
   readonly #line: ProposalLine
   readonly #pendingBytes: PendingBytes
   readonly #session: SessionProposer<unknown> | null
@@ -50,17 +53,12 @@ export class GroupRoute {
   constructor(ports: CallPorts, guards: CallGuards, group: ListedGroup) {
     const { clock, calls, heartbeatIntervalMs, name } = ports
     this.#ports = ports
+    this.#guards = guards
     this.group = group
     this.exchange = new Exchange(ports)
-    const members = (): HostedMember[] => this.group.votes.flat()
-    this.#current = new Dispatcher(ports, guards, this.exchange, {
-      members,
-      probe: () => ({ type: 'caughtUp', payload: NO_BYTES }),
-      patienceMs: Math.ceil(PATIENCE * heartbeatIntervalMs),
-      isPreferred: (_, leads) => leads,
-    })
+    this.#current = this.#toLeader({ type: 'caughtUp', payload: NO_BYTES })
     this.#stale = new Dispatcher(ports, guards, this.exchange, {
-      members,
+      members: this.#members,
       probe: () => ({ type: 'readable', payload: NO_BYTES, index: this.exchange.appliedIndex }),
       patienceMs: Math.ceil(STALE_PATIENCE * heartbeatIntervalMs),
       isPreferred: ({ hostName }) => hostName === name,
@@ -71,7 +69,17 @@ export class GroupRoute {
   }
 
   get hasCallsInFlight(): boolean {
-    return this.#current.hasCallsInFlight || this.#stale.hasCallsInFlight
+    return this.#current.hasCallsInFlight || this.#stale.hasCallsInFlight || this.#service?.hasCallsInFlight === true
+  }
+
+  /** How many bytes of commands may wait while no member serves. */
+  get maxWaitingBytes(): number {
+    return this.#pendingBytes.maxBytes
+  }
+
+  /** Returns the dispatcher for `service` requests. It sends them to a member whose service has answered `probe`. */
+  service(probe: Uint8Array): Dispatcher {
+    return (this.#service ??= this.#toLeader({ type: 'service', payload: probe }))
   }
 
   /** Returns why a command of this size cannot wait now, or null. */
@@ -116,6 +124,18 @@ export class GroupRoute {
     this.isClosed = true
     this.#current.close(refusal)
     this.#stale.close(refusal)
+    this.#service?.close(refusal)
+  }
+
+  readonly #members = (): HostedMember[] => this.group.votes.flat()
+
+  #toLeader(probe: Request): Dispatcher {
+    return new Dispatcher(this.#ports, this.#guards, this.exchange, {
+      members: this.#members,
+      probe: () => probe,
+      patienceMs: Math.ceil(PATIENCE * this.#ports.heartbeatIntervalMs),
+      isPreferred: (_, leads) => leads,
+    })
   }
 
   /** Repeats an attempt while its member cannot serve it. */

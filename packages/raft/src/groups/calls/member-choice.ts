@@ -20,6 +20,13 @@ export interface ChoiceRules {
   members(): readonly HostedMember[]
 }
 
+interface Caller {
+  isWaiting(): boolean
+  onChosen(): void
+  /** Called when every connected member has said that its program cannot serve this host. */
+  onUnsupported(refusal: BalsaError): void
+}
+
 const FIRST_PAUSE_MS = 10
 const MAX_PAUSE_MS = 250
 /** How often the members are asked while one serves that is not preferred. */
@@ -32,16 +39,18 @@ export class MemberChoice {
   readonly #ports: CallPorts
   readonly #exchange: Exchange
   readonly #rules: ChoiceRules
-  readonly #caller: { isWaiting(): boolean; onChosen(): void }
+  readonly #caller: Caller
   /** The members that have not answered their probes. */
   readonly #asked = new Set<MemberId>()
+  /** The members that have answered their last probes with UNSUPPORTED, and their reasons. */
+  readonly #unsupported = new Map<MemberId, BalsaError>()
   #chosen: Target | null = null
   #askedMs = -Infinity
   /** When the search began that has not found a member yet. */
   #searchedSinceMs = Infinity
   #timer: Timer | null = null
 
-  constructor(ports: CallPorts, exchange: Exchange, rules: ChoiceRules, caller: { isWaiting(): boolean; onChosen(): void }) {
+  constructor(ports: CallPorts, exchange: Exchange, rules: ChoiceRules, caller: Caller) {
     this.#ports = ports
     this.#exchange = exchange
     this.#rules = rules
@@ -113,11 +122,23 @@ export class MemberChoice {
   #probe(target: Target): void {
     const onOutcome = (outcome: Outcome, leads: boolean): void => {
       this.#asked.delete(target.member)
-      if (outcome.type === 'failed') this.lastError = outcome.error
+      if (outcome.type === 'failed') this.#onRefused(target, outcome.error)
       else if (this.chosen === null || this.#rules.isPreferred(target, leads)) this.#choose(target)
     }
     this.#asked.add(target.member)
+    this.#unsupported.delete(target.member)
     this.#exchange.send(target, this.#rules.probe(), this.#rules.patienceMs, { onOutcome })
+  }
+
+  #onRefused({ member }: Target, error: BalsaError): void {
+    this.lastError = error
+    if (error.code !== 'UNSUPPORTED') return
+    this.#unsupported.set(member, error)
+    const reasons = this.#reachable().map((target) => this.#unsupported.get(target.member)?.message)
+    if (this.chosen !== null || reasons.includes(undefined)) return
+    this.#searchedSinceMs = Infinity
+    const message = `no connected member of the group can serve this host: ${[...new Set(reasons)].join('; ')}`
+    this.#caller.onUnsupported(new BalsaError('FEATURE_UNAVAILABLE', message, { hint: error.hint }))
   }
 
   #choose(target: Target): void {
