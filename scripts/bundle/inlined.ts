@@ -7,7 +7,7 @@ import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT } from '../join-modules.ts'
 import { root } from '../processes.mjs'
 
 const { resolve } = createRequire(import.meta.url)
-const INLINED = /^(?:ws|fastest-levenshtein)$/
+const INLINED = /^(?:ws|fastest-levenshtein|tinyqueue)$/
 
 /** CommonJS output options. They avoid `import()`, which Jest refuses by default. */
 const COMMONJS: OutputOptions = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
@@ -40,9 +40,10 @@ const cronerModule = () => `/*! croner\n${readFileSync(join(dirname(resolve('cro
       return module.exports
     }`
 
-function levenshteinModule() {
-  const read = (file: string) => readFileSync(resolve(`fastest-levenshtein/${file}`), 'utf8')
-  return `/*! fastest-levenshtein\n${read('LICENSE.md')}*/\n${read('esm/mod.js')}`
+/** Returns a library that is one ES module, with its license. Both paths are relative to the folder of the library's main file. */
+function plainModule(name: string, license: string, module: string) {
+  const read = (file: string) => readFileSync(join(dirname(resolve(name)), file), 'utf8')
+  return `/*! ${name}\n${read(license)}*/\n${read(module)}`
 }
 
 const textModule = (name: string, text: string) => `export const ${name} = () => ${JSON.stringify(text)}`
@@ -58,7 +59,8 @@ export const inlinedLibraries = async () =>
   replacing(
     new Map([
       ['\0ws', await webSocketModule()],
-      ['\0fastest-levenshtein', levenshteinModule()],
+      ['\0fastest-levenshtein', plainModule('fastest-levenshtein', 'LICENSE.md', 'esm/mod.js')],
+      ['\0tinyqueue', plainModule('tinyqueue', 'LICENSE', 'index.js')],
       ['cron-library.js', cronerModule()],
       ['bcrypt-source.js', textModule('bcryptSource', readFileSync(resolve('bcryptjs'), 'utf8'))],
     ]),

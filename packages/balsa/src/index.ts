@@ -125,7 +125,6 @@ export {
   type GroupContext,
   type GroupEvent,
   type GroupInfo,
-  Host,
   type HostCallOptions,
   type HostDetail,
   type HostOptions,
@@ -133,8 +132,11 @@ export {
 export type { ManagedStore } from '@balsa/node/internal'
 export type { BackupInfo, ManagementOptions, StoreStatus } from '@balsa/node/internal'
 export { openStore, type MemberOrClientOptions, type OpenStoreOptions } from '@balsa/node/internal'
-export type { Commands } from '@balsa/replicate/internal'
-export type { CommandCalls, ReplicatedStatus } from '@balsa/replicate/internal'
+export type { Commands, Queries, RequestIdOptions } from '@balsa/replicate/internal'
+export type { CommandCalls, CommandOptions, ProgramCalls, QueryOptions, ReplicatedStatus } from '@balsa/replicate/internal'
+export { type TimerInfo, type TimerListOptions, timers, type Timers } from '@balsa/replicate/internal'
+export { Host, type ProgramHost, type ProgramHostOptions, type Tenant, type TenantMember } from '@balsa/replicate/internal'
+export { type TestHost, testHost, type TestHostOptions } from '@balsa/replicate/internal'
 export { replicate, type Replicated, type ReplicateOptions } from '@balsa/replicate/internal'
 export { diskMachineConformance, type DiskMachineFixture } from '@balsa/replicate/internal'
 export { type DiskTestOptions, type ReplicatedTestCluster, type ReplicatedTestOptions, testCluster } from '@balsa/replicate/internal'

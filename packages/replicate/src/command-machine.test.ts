@@ -20,6 +20,7 @@ function machineWith(commands: Commands<{ n: number }> = { next }) {
     onApplied: () => undefined,
     onMistake: () => undefined,
     isWatched: () => false,
+    nowMs: () => 0,
     keepAside: async (_backup, _index, hash) => void kept.push(hash),
   })
   const applyBytes = async (command: Uint8Array) =>

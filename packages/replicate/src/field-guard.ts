@@ -1,22 +1,18 @@
 /** Keeps commands from computing with a field of `initial` that was withheld, or that has changed its type without a migration. */
 import { cloneState, decodeValue, encodeWith } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
-import type { SessionCommand } from '@balsa/raft/internal'
+import { decodeCall, type EncodedCall } from './call-entry.js'
 import type { CommandMachine } from './command-machine.js'
 import type { CallEntry, Schema } from './entries.js'
 import { type Field, findField, nameOfField, objectAt, typeOf } from './fields.js'
 import { differs, findFlaws, UNDEFINED } from './flaws.js'
-import { type CommandResult, failure } from './results.js'
+import { type Ran, refused } from './results.js'
 import { hasFormerType } from './schema.js'
-import { applyChanges, type Changes, NO_CHANGES, operationsOf } from './state/changes.js'
+import { applyChanges, type Changes, operationsOf } from './state/changes.js'
 import type { Draft } from './state/draft.js'
 import { DIRECT, type Editor } from './state/editor.js'
 import type { Observer } from './state/views.js'
-
-interface Ran {
-  readonly result: CommandResult
-  readonly changes: Changes
-}
+import type { TimerChange } from './timers/timer-table.js'
 
 /** A field that needs a migration, with the object of the state that has or lacks it. */
 export interface UnfitField {
@@ -68,11 +64,11 @@ export class FieldGuard {
   }
 
   /** Like `machine.run`. A command may look for a missing field, if it creates it or does the same as with its default. */
-  run(machine: CommandMachine, call: SessionCommand, draft: Draft, observer?: Observer): Ran {
-    if (this.#suspects.length === 0) return machine.run(call, draft, observer)
+  run(machine: CommandMachine, call: EncodedCall, entry: CallEntry, draft: Draft, observer?: Observer): Ran {
+    if (this.#suspects.length === 0) return machine.run(entry, draft, observer)
     const read = new Map<Field, UnfitField>()
     const listed = new Set<object>()
-    const ran = machine.run(call, draft, {
+    const ran = machine.run(entry, draft, {
       onRead: (object, key) => {
         observer?.onRead(object, key)
         for (const unfit of this.#keys.has(key) ? this.unfitIn(machine.data.state, draft) : [])
@@ -91,11 +87,11 @@ export class FieldGuard {
     const used = [...read.values()]
     const unfit = used.find(({ storedType }) => storedType !== undefined) ?? used[0]
     if (unfit === undefined || (unfit.storedType === undefined && !dependsOn(used, ran, machine, call, draft))) return ran
-    const [, name] = decodeValue(call.command) as CallEntry
+    const [, name] = entry
     const error = new BalsaError('FEATURE_UNAVAILABLE', `cannot run command "${name}": ${describeUnfit(unfit)}`, {
       hint: migrationFor(unfit),
     })
-    return { result: failure(error), changes: NO_CHANGES }
+    return refused(error)
   }
 
   /** Returns `schema` without the withheld fields that the last command has set, if any. A later command may then delete them. */
@@ -110,11 +106,13 @@ export class FieldGuard {
   }
 }
 
+const describeTimer = ([key, timer]: TimerChange): unknown => [key, timer && decodeCall(timer)]
+
 /**
  * Whether a command has relied on missing fields. It has not if it created them without a flawed value. Otherwise it runs again with their
  * defaults, and its result, those fields and its other changes must be the same.
  */
-function dependsOn(missing: readonly UnfitField[], ran: Ran, machine: CommandMachine, call: SessionCommand, draft: Draft): boolean {
+function dependsOn(missing: readonly UnfitField[], ran: Ran, machine: CommandMachine, call: EncodedCall, draft: Draft): boolean {
   const state = machine.data.state as object
   const fields = missing.map(({ field }) => field)
   const { savepoint } = draft
@@ -123,7 +121,7 @@ function dependsOn(missing: readonly UnfitField[], ran: Ran, machine: CommandMac
     const values = missing.map(({ field: { key, value }, object }) => (draft.has(object, key) ? draft.get(object, key) : value))
     const stored = decodeValue(encodeWith(values, { contentsOf: draft.contentsOf }))
     draft.rollBack(savepoint)
-    return [result.ok, decodeValue(result.value), stored, operationsOf(changes, fields)]
+    return [result.ok, decodeValue(result.value), stored, operationsOf(changes, fields), changes.timers?.map(describeTimer)]
   }
   applyChanges(state, ran.changes, draft)
   const hasCreated = missing.every(({ field, object }) => draft.get(object, field.key) !== undefined)
@@ -131,6 +129,6 @@ function dependsOn(missing: readonly UnfitField[], ran: Ran, machine: CommandMac
   const first = outcomeOf(ran)
   if (hasCreated && findFlaws([first]).every(({ kind }) => kind === UNDEFINED)) return false
   for (const { field, object } of missing) draft.set(object, field.key, cloneState(field.value))
-  const withDefaults = outcomeOf(machine.run(call, draft))
-  return differs(first, withDefaults, outcomeOf(machine.run(call, draft)))
+  const withDefaults = outcomeOf(machine.run(decodeCall(call), draft))
+  return differs(first, withDefaults, outcomeOf(machine.run(decodeCall(call), draft)))
 }

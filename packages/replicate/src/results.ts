@@ -2,10 +2,19 @@
 import { decodeValue, encodeValue } from '@balsa/node/internal'
 import { BalsaError, isErrorCode } from '@balsa/raft'
 import { messageOf } from '@balsa/util/internal'
+import { type Changes, NO_CHANGES } from './state/changes.js'
 
 export interface CommandResult {
   readonly ok: boolean
   readonly value: Uint8Array
+}
+
+/** One run of a command on a draft. */
+export interface Ran {
+  readonly result: CommandResult
+  readonly changes: Changes
+  /** Set if Balsa has refused the command. That is not its result, so a retry with the same request id may succeed. */
+  readonly isRefused?: true
 }
 
 interface ErrorFields {
@@ -30,6 +39,8 @@ export function failure(error: unknown, namesClass = true): CommandResult {
   thrown.set(result, error)
   return result
 }
+
+export const refused = (error: BalsaError): Ran => ({ result: failure(error), changes: NO_CHANGES, isRefused: true })
 
 function encodeError(error: unknown, namesClass: boolean): Uint8Array {
   try {
@@ -63,9 +74,14 @@ export function adoptError(logged: CommandResult, local: CommandResult): void {
 /** Returns what the command returned, or throws what it threw. */
 export function settle(result: CommandResult): unknown {
   if (result.ok) return decodeValue(result.value)
-  if (thrown.has(result)) throw thrown.get(result)
+  throw errorOf(result)
+}
+
+/** Returns what a command that failed has thrown. */
+export function errorOf(result: CommandResult): unknown {
+  if (thrown.has(result)) return thrown.get(result)
   const { fields } = decodeError(result)
   const { name, message, code = '' } = fields
   const ErrorClass = BUILT_IN_ERRORS.find((each) => each.name === name) ?? Error
-  throw Object.assign(name === 'BalsaError' && isErrorCode(code) ? new BalsaError(code, message) : new ErrorClass(message), fields)
+  return Object.assign(name === 'BalsaError' && isErrorCode(code) ? new BalsaError(code, message) : new ErrorClass(message), fields)
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { nodeSupervisor } from './node-supervisor.js'
-import { commandCalls } from './instance.js'
 import { readProgram } from './program.js'
+import { commandCalls } from './program-calls.js'
 import { simulate } from './simulation/simulate.js'
 
 type State = { balance: number }

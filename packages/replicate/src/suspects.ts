@@ -10,11 +10,13 @@
  *
  * A `lookup` call fails at its deadline, or once every process that lost it is known to have exited. Later calls may not overtake it, so a
  * confirmed call also fails once it has blocked them for MAX_HOLD_MS.
+ *
+ * A host's call has `limit` once it was lost, and fails once a runner has interrupted it, or has named it while exiting.
  */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
 import { BalsaError, type MemberId } from '@balsa/raft'
 import { SEND_AT_ONCE, type SessionCommand } from '@balsa/raft/internal'
-import type { CallEntry } from './entries.js'
+import { decodeCall, type EncodedCall } from './call-entry.js'
 import type { MemberContext } from './member-context.js'
 
 /** Peer call without arguments. Returns the member's uptime in ms. */
@@ -45,6 +47,9 @@ interface Suspect {
   withheldAtMs?: number
 }
 
+export const notRunAgain = (call: EncodedCall, runner: string): string =>
+  `command "${decodeCall(call)[1]}" may have hung or ended ${runner}, so it is not run again`
+
 export class Suspects {
   readonly #context: MemberContext
   /** The suspected calls, by sequence number. */
@@ -54,7 +59,8 @@ export class Suspects {
   #session = 0
   #lastSequence = 0
 
-  constructor(context: MemberContext) {
+  /** `ban` gets the calls of other sessions that have made a member exit. */
+  constructor(context: MemberContext, ban: (call: Pick<SessionCommand, 'session' | 'sequence'>) => void) {
     const { replica, ports } = context
     const startMs = ports.clock.now()
     this.#context = context
@@ -62,7 +68,10 @@ export class Suspects {
     replica.handlePeerCalls(UPTIME, () => encodeValue(ports.clock.now() - startMs))
     replica.handlePeerCalls(EXITING, (request, member) => {
       for (const [session, sequence] of decodeValue(request) as [number, number][]) {
-        if (session !== this.#session) continue
+        if (session !== this.#session) {
+          ban({ session, sequence })
+          continue
+        }
         this.lost(sequence, { ...this.deliveryTo(member), process: 'ended' })
         this.confirm(sequence)
       }
@@ -105,7 +114,8 @@ export class Suspects {
   }
 
   /** Returns the error for a suspected call that was not run again: NO_LEADER if the caller should retry, ABORTED if it should give up. */
-  refusal({ sequence, command }: SessionCommand): BalsaError {
+  refusal(call: SessionCommand): BalsaError {
+    const { sequence } = call
     const { members } = this.#context.replica.status().configuration
     const suspect = this.#calls.get(sequence)
     const losses = suspect?.losses ?? []
@@ -116,18 +126,16 @@ export class Suspects {
     const open = losses.filter(({ connection }) => !ended.has(connection))
     for (const { member } of open) void this.#probe(member)
     const names = members.filter(({ id }) => losses.some(({ member }) => member === id)).map(({ name }) => name)
-    const [, name] = decodeValue(command) as CallEntry
-    const message = `command "${name}" may have hung or ended member ${names.join(' and ')}, so it is not run again`
+    const message = notRunAgain(call, `member ${names.join(' and ')}`)
     return new BalsaError(blocksLaterCalls || (open.length === 0 && ended.size > 0) ? 'ABORTED' : 'NO_LEADER', message)
   }
 
-  /** Tells the callers' members that these calls may be making this process exit. It sends synchronously, before the exit. */
-  reportExit(requests: readonly { readonly origin: MemberId; readonly call: SessionCommand }[]): void {
+  /** Tells the other members that these calls may be making this process exit. It sends synchronously, before the exit. */
+  reportExit(requests: readonly { readonly call: SessionCommand }[]): void {
     const { replica } = this.#context
-    for (const member of new Set(requests.map(({ origin }) => origin))) {
-      const calls = requests.filter(({ origin }) => origin === member).map(({ call }) => [call.session, call.sequence])
-      replica.callPeer(member, EXITING, encodeValue(calls), SEND_AT_ONCE).catch(() => undefined)
-    }
+    if (requests.length === 0) return
+    const calls = encodeValue(requests.map(({ call }) => [call.session, call.sequence]))
+    for (const { id } of replica.status().configuration.members) replica.callPeer(id, EXITING, calls, SEND_AT_ONCE).catch(() => undefined)
   }
 
   async #probe(member: MemberId): Promise<void> {

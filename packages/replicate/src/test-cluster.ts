@@ -4,16 +4,18 @@ import { BalsaError, type CallOptions, type DiskStateMachine } from '@balsa/raft
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
 import { MACHINE_HOST } from '@balsa/sim/internal'
 import { MemberFiles } from './disk-testing/member-files.js'
-import type { CommandCalls, ReplicatedStatus } from './instance.js'
+import type { ReplicatedStatus } from './instance.js'
 import type { Commands, Definition } from './program.js'
+import type { CommandCalls, CommandOptions, TimerListOptions } from './program-calls.js'
+import type { TimerInfo } from './queries.js'
 import { openReplicated } from './test-members.js'
 
 type AtMember = CallOptions & Deadline & { readonly member?: number }
 type AnyCluster = TestCluster<unknown, unknown, unknown>
 
 /** Options of `testCluster` for the `initial` and `commands` of `replicate`. */
-export interface ReplicatedTestOptions<State, Defined>
-  extends Definition<State, Defined>,
+export interface ReplicatedTestOptions<State, Defined, Named = unknown>
+  extends Definition<State, Defined, Named>,
     Omit<TestClusterOptions<unknown, unknown, unknown>, 'machine' | 'fingerprint' | 'opened' | 'exactlyOnce'> {
   /** An earlier release of the program. The cluster starts with it, and then deploys this one. */
   readonly from?: Omit<Definition<never, Commands<never>>, 'initial'> & {
@@ -46,11 +48,17 @@ function openMachines(given: MachineOptions | DiskTestOptions<unknown, unknown, 
 }
 
 /** A test cluster for the `initial` and `commands` of `replicate`. Calls go to the leader unless they name a member. */
-export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 'propose' | 'read' | 'query' | 'call'> {
+export interface ReplicatedTestCluster<State, Defined, Named = unknown> extends Omit<AnyCluster, 'propose' | 'read' | 'query' | 'call'> {
   /** Runs a command, and advances virtual time until it has a result. */
   readonly commands: CommandCalls<Defined>
-  /** Like `commands`, but every call uses the given member or timeout. */
-  commandsWith(options: AtMember): CommandCalls<Defined>
+  /** Like `commands`, but every call uses the given member, timeout or request id. */
+  commandsWith(options: AtMember & CommandOptions): CommandCalls<Defined>
+  /** Runs a query, linearizably. Advances virtual time until it has a result. */
+  readonly queries: CommandCalls<Named>
+  /** Like `queries`, but every call uses the given member or timeout. */
+  queriesWith(options: AtMember): CommandCalls<Named>
+  /** Lists the timers that have not taken effect yet, as `replicate` does. */
+  timers(options?: AtMember & TimerListOptions): Promise<TimerInfo[]>
   /** Returns what `reader` selects from the state, linearizably. Advances virtual time until the read is done. */
   read<Value>(reader: (state: State) => Value, options?: AtMember): Promise<Value>
   /** Reads what one member has applied, without letting time pass. */
@@ -61,10 +69,10 @@ export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 
    * Restarts the members, or those listed, one at a time with another release of the program. Returns this cluster with its types.
    * @throws The error of a migration that fails, or INVALID if a field of `initial` needs a migration.
    */
-  deploy<Next extends object, NextDefined extends Commands<Next>>(
-    program: Definition<Next, NextDefined>,
+  deploy<Next extends object, NextDefined extends Commands<Next>, NextNamed = unknown>(
+    program: Definition<Next, NextDefined, NextNamed>,
     options?: { readonly members?: readonly number[] },
-  ): Promise<ReplicatedTestCluster<Next, NextDefined>>
+  ): Promise<ReplicatedTestCluster<Next, NextDefined, NextNamed>>
   /** The errors that the members have logged. In production they go to the logger, or become process warnings. */
   readonly warnings: readonly string[]
 }
@@ -77,9 +85,9 @@ export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 
  * await cluster.commands.add(2)
  * @throws INVALID or CONFIG for invalid options. Later calls throw, naming the seed, when members diverge.
  */
-export function testCluster<State extends object, Defined extends Commands<State>>(
-  options: ReplicatedTestOptions<State, Defined>,
-): Promise<ReplicatedTestCluster<State, Defined>>
+export function testCluster<State extends object, Defined extends Commands<State>, Named = unknown>(
+  options: ReplicatedTestOptions<State, Defined, Named>,
+): Promise<ReplicatedTestCluster<State, Defined, Named>>
 /**
  * Starts a simulated cluster for a `DiskStateMachine` in temporary directories. Virtual time waits for its I/O. End the test with `close`.
  * @throws INVALID for invalid options. Later calls throw, naming the seed, when members diverge.

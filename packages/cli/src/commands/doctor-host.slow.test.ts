@@ -4,7 +4,7 @@ import { dirname, join, relative } from 'node:path'
 import type { StateMachine } from '@balsa/raft'
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { Host } from '../../../node/src/host/host.js'
+import { openMachineHost } from '../../../node/src/host/host.js'
 import { run } from '../cli.test-support.js'
 import type { Finding } from '../doctor/finding.js'
 
@@ -23,7 +23,7 @@ describe("doctor on a stopped host's directory", () => {
   beforeAll(async () => {
     const [portA, portB] = await freePorts(2)
     const open = (id: string) =>
-      Host.open({
+      openMachineHost({
         id,
         hosts: { a: `127.0.0.1:${portA}`, b: `127.0.0.1:${portB}` },
         dataDir: join(root, id),

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { freePorts } from 'test-ports'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { Host } from '../../../node/src/host/host.js'
+import { openMachineHost } from '../../../node/src/host/host.js'
+import type { Host } from '../../../node/src/host/host-types.js'
 import { temporaryDirectory } from '../../../node/src/local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
 
@@ -43,7 +44,7 @@ const count = async (id: string, name: string) => (await (await on(id).group(nam
 
 async function start(id: string): Promise<void> {
   const options = { id, hosts, logger, dataDir: join(root, id), exactlyOnce: true, core: { electionTimeoutMs: 600 } }
-  running.set(id, await Host.open({ ...options, stateMachine: () => new Counter() }))
+  running.set(id, await openMachineHost({ ...options, stateMachine: () => new Counter() }))
 }
 
 async function found(...ids: string[]): Promise<void> {

@@ -9,8 +9,8 @@ import { SILENT_LOGGER } from '@balsa/raft/internal'
 import { parseExposition, sampleOf } from 'exposition'
 import { freePorts } from 'test-ports'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { Host } from './host.js'
-import type { HostOptions } from './host-types.js'
+import { openMachineHost } from './host.js'
+import type { Host, HostOptions } from './host-types.js'
 
 const nothing = (): StateMachine<null, null, null> => ({
   apply: (batch) => batch.map(() => null),
@@ -31,7 +31,7 @@ async function hostsNamed(...names: string[]) {
   })
   return async (id: string, more: Partial<HostOptions<null, null, null>> = {}) => {
     const options = { id, hosts, dataDir: join(root, id), logger: SILENT_LOGGER, exactlyOnce: true, stateMachine: nothing }
-    const host = await Host.open({ ...options, ...more })
+    const host = await openMachineHost({ ...options, ...more })
     opened.push(host)
     return host
   }

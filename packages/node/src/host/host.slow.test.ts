@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import type { StateMachine } from '@balsa/raft'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { defaultMaxGroups } from './group-limit.js'
-import { Host } from './host.js'
-import type { HostOptions } from './host-types.js'
+import { openMachineHost } from './host.js'
+import type { Host, HostOptions } from './host-types.js'
 
 function counter(): StateMachine<number, null, number> {
   let total = 0
@@ -59,7 +59,7 @@ it('creates, moves, restores and deletes groups, and survives a restart and a lo
   const [addressA = '', addressB = '', addressC = '', addressD = ''] = await freeAddresses(4)
   const directories = new Map<string, string>()
   const open = async (id: string, more: Partial<HostOptions<number, null, number>> = {}): Promise<Counters> => {
-    const host = await Host.open({
+    const host = await openMachineHost({
       id,
       hosts: { a: addressA, b: addressB, c: addressC },
       dataDir: join(root, id),
@@ -122,7 +122,7 @@ it('lets a read wait for a leader, within its time limit', { timeout: 60_000 }, 
   const [addressA = '', addressB = ''] = await freeAddresses(2)
   const open = async (id: string): Promise<Counters> => {
     const common = { hosts: { a: addressA, b: addressB }, insecure: true, exactlyOnce: true, core: { electionTimeoutMs: 240 } }
-    const host = await Host.open({ ...common, id, dataDir: join(root, id), stateMachine: counter })
+    const host = await openMachineHost({ ...common, id, dataDir: join(root, id), stateMachine: counter })
     running.push(host)
     return host
   }
@@ -146,7 +146,7 @@ it('says why it reaches no quorum after a restart with another secret', { timeou
   const [addressA = '', addressB = ''] = await freeAddresses(2)
   const open = async (id: string, letter: string): Promise<Counters> => {
     const common = { hosts: { a: addressA, b: addressB }, secret: letter.repeat(32), core: { electionTimeoutMs: 240 } }
-    const host = await Host.open({ ...common, id, dataDir: join(root, id), stateMachine: counter })
+    const host = await openMachineHost({ ...common, id, dataDir: join(root, id), stateMachine: counter })
     running.push(host)
     return host
   }
@@ -165,7 +165,7 @@ it('says why it reaches no quorum after a restart with another secret', { timeou
 it("admits a host, and replaces its lost disk, through a current host's address once the initial one is gone", async () => {
   const [addressA = '', addressB = '', addressC = '', addressD = ''] = await freeAddresses(4)
   const open = async (id: string, more: Pick<HostOptions, 'hosts' | 'joinAs' | 'replaceLostDisk'>): Promise<Counters> => {
-    const host = await Host.open({
+    const host = await openMachineHost({
       ...more,
       id,
       dataDir: join(root, id),
@@ -203,7 +203,7 @@ it("admits a host, and replaces its lost disk, through a current host's address 
 
 it('keeps to maxGroups, and knows which group a backup is of', async () => {
   const [address = ''] = await freeAddresses(1)
-  const host = await Host.open({ id: 'a', hosts: { a: address }, dataDir: root, maxGroups: 2, stateMachine: counter })
+  const host = await openMachineHost({ id: 'a', hosts: { a: address }, dataDir: root, maxGroups: 2, stateMachine: counter })
   running.push(host)
   for (const name of ['ünö', 'two']) await host.create(name)
   await expect(host.create('three')).rejects.toMatchObject({ code: 'NO_SPACE' })
@@ -226,8 +226,8 @@ it('takes by default as many groups as its descriptors and its heap allow', () =
 
 it('names the option that is wrong', async () => {
   const options = { id: 'a', hosts: { a: '127.0.0.1:1' }, dataDir: root, insecure: true, stateMachine: counter }
-  await expect(Host.open({ ...options, id: 'z' })).rejects.toThrow('hosts does not list')
-  await expect(Host.open({ ...options, stateMachine: counter() as never })).rejects.toThrow('stateMachine must be a function')
+  await expect(openMachineHost({ ...options, id: 'z' })).rejects.toThrow('hosts does not list')
+  await expect(openMachineHost({ ...options, stateMachine: counter() as never })).rejects.toThrow('stateMachine must be a function')
 })
 
 it('serves a group through a host that has no member of it', { timeout: 60_000 }, async () => {
@@ -239,7 +239,7 @@ it('serves a group through a host that has no member of it', { timeout: 60_000 }
     query: (query) => (query === 'seat' ? new Seat() : query === 'large' ? new Uint8Array(9 * 2 ** 20) : query),
   })
   const open = (id: string) =>
-    Host.open({ id, hosts: { a: addressA, b: addressB }, dataDir: join(root, id), stateMachine, exactlyOnce: true })
+    openMachineHost({ id, hosts: { a: addressA, b: addressB }, dataDir: join(root, id), stateMachine, exactlyOnce: true })
   const [a, b] = await Promise.all([open('a'), open('b')])
   running.push(a as Counters, b as Counters)
   await a.create('acme', { hosts: ['a'] })

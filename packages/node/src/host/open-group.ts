@@ -1,16 +1,17 @@
 /** Opens a host's member of one group: what `Replica.open` does, without a port or a lock of its own. */
 import { guardReplica, holdLargeFile, type NodePorts } from '@balsa/host/internal'
 import { BalsaError, type CallOptions, type ReadOptions, type Replica } from '@balsa/raft'
-import { type GroupMemberPorts, LeaderWait, Lifecycle, type Logger, MemberNames, type ReplicaSettings } from '@balsa/raft/internal'
+import { type GroupMemberPorts, LeaderWait, Lifecycle, type Logger, MemberNames, type ReplicaSettings, SERVICE } from '@balsa/raft/internal'
 import { errorsAsWarnings } from '../embedded/opening.js'
 import { MEMBERSHIP_DEADLINE_MS } from '../node-replica.js'
 import { applicationCalls } from '../replica/application-calls.js'
 import { closeSource, planReplica, warnerOf } from '../replica/node-member.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
-import { openMachine } from '../replica/user-machine.js'
-import type { HostOptions } from './host-types.js'
+import { type MachineFactory, openMachine } from '../replica/user-machine.js'
+import type { GroupContext } from './host-types.js'
+import type { AnyHostOptions, ProgramMember } from './hosted-program.js'
 
-export interface GroupPlan<Result, Query, Answer> extends Pick<HostOptions<Result, Query, Answer>, 'stateMachine' | 'logger'> {
+export interface GroupPlan<Result, Query, Answer> extends Pick<AnyHostOptions<Result, Query, Answer>, 'machines' | 'logger'> {
   readonly settings: Omit<ReplicaSettings<Result, Query, Answer>, 'stateMachine'>
   readonly ports: NodePorts
   readonly token: string
@@ -46,6 +47,16 @@ function withGroup(logger: Logger, group: string): Logger {
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }
 
+function machinesOf<Result, Query, Answer>(
+  { machines }: GroupPlan<Result, Query, Answer>,
+  group: GroupContext,
+  logger: Logger,
+): { readonly create: MachineFactory<Result, Query, Answer>; readonly program?: ProgramMember } {
+  if ('create' in machines) return { create: () => machines.create(group) }
+  const program = machines.program(group.directory, logger)
+  return { create: program.newMachine as MachineFactory<Result, Query, Answer>, program }
+}
+
 export async function openGroup<Result, Query, Answer>(
   plan: GroupPlan<Result, Query, Answer>,
   { group: name, machineDirectory: directory, settings, mayNameBackups, onReplica, ...member }: GroupMemberPorts,
@@ -53,10 +64,12 @@ export async function openGroup<Result, Query, Answer>(
   const given = plan.logger && withGroup(plan.logger, name)
   const warn = warnerOf(`Host.open: ${plan.ports.directory}: group ${JSON.stringify(name)}`, given)
   const ports = { ...plan.ports, ...member, logger: new MemberNames(member.members).inLog(given ?? errorsAsWarnings(warn)) }
-  const source = await openMachine(() => plan.stateMachine({ name, directory }), { ...plan.settings, ...settings })
+  const { create, program } = machinesOf(plan, { name, directory }, ports.logger)
+  const source = await openMachine(create, { ...plan.settings, ...settings })
+  const kind = program === undefined ? source.kind : 'replicate'
   const beforeUnlock = (): Promise<void> => closeSource(source, warn)
   const calls = { token: plan.token, deadlineMs: MEMBERSHIP_DEADLINE_MS, mayRejoin: false, isClustered: true }
-  const planned = planReplica({ ...source, ...calls, ...(given && { logger: given }), beforeUnlock, onReplica }, ports, warn)
+  const planned = planReplica({ ...source, kind, ...calls, ...(given && { logger: given }), beforeUnlock, onReplica }, ports, warn)
   const lifecycle = new Lifecycle({ ...ports, ...planned, holdFile: holdLargeFile }, planned.health)
   try {
     await lifecycle.start()
@@ -66,7 +79,8 @@ export async function openGroup<Result, Query, Answer>(
   }
   const { member: opened } = planned.onStarted(lifecycle, { path: member.directory, close: () => Promise.resolve() })
   opened.groupOfBackups = () => (mayNameBackups() ? name : undefined)
-  Object.assign(opened.replica, retriedReads(opened.replica, new LeaderWait(ports.clock, opened.replica)))
-  const replica = Object.assign(opened.replica, applicationCalls(opened), MEMBERSHIP_CALLS)
-  return guardReplica(replica) as NodeReplica<Result, Query, Answer>
+  if (program === undefined) Object.assign(opened.replica, retriedReads(opened.replica, new LeaderWait(ports.clock, opened.replica)))
+  const replica = Object.assign(opened.replica, applicationCalls(opened), MEMBERSHIP_CALLS) as NodeReplica<Result, Query, Answer>
+  // The application never gets the replica of a program.
+  return program === undefined ? guardReplica(replica) : Object.assign(replica, { [SERVICE]: program.start(opened) })
 }

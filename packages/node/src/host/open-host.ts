@@ -19,6 +19,7 @@ import { checkVersions, clientCalls } from './client-calls.js'
 import { defaultMaxGroups } from './group-limit.js'
 import { hostMetrics } from './host-metrics.js'
 import type { Host, HostCallOptions, HostOptions } from './host-types.js'
+import { type AnyHostOptions, PORTABLE_CLIENT, type WithPortableClient } from './hosted-program.js'
 import { LinkFailures } from './link-failures.js'
 import { openGroup } from './open-group.js'
 
@@ -34,9 +35,9 @@ function timeoutsOf({ core = {} }: { readonly core?: HostOptions['core'] }): { h
 }
 
 export async function openHost<Result, Query, Answer>(
-  options: HostOptions<Result, Query, Answer>,
+  options: AnyHostOptions<Result, Query, Answer>,
   cluster: Cluster,
-): Promise<Host<Result, Query, Answer>> {
+): Promise<Host<Result, Query, Answer> & WithPortableClient> {
   const call = 'Host.open'
   const given = replicaSettings(options)
   const timeouts = timeoutsOf(given)
@@ -91,7 +92,8 @@ export async function openHost<Result, Query, Answer>(
   // The list's member may have failed while it waited to join.
   void member.replica.closed.then(closeGroups)
   failures.warnLater(member.replica, warnerOf(`${call}: ${options.dataDir}`, options.logger))
-  return explained(hostCalls(groups, member), (error) => failures.explain(member.replica, error))
+  const calls = explained(hostCalls(groups, member), (error) => failures.explain(member.replica, error))
+  return { ...calls, [PORTABLE_CLIENT]: (name) => groups.client(name) }
 }
 
 const WAITING_CALLS = [

@@ -7,8 +7,8 @@ import type { StateMachine } from '@balsa/raft'
 import { SILENT_LOGGER } from '@balsa/raft/internal'
 import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
-import { Host } from './host.js'
-import type { HostOptions } from './host-types.js'
+import { openMachineHost } from './host.js'
+import type { Host, HostOptions } from './host-types.js'
 
 /** Keeps a word for each command, and for each change of its version. */
 function history(machineVersion: number): StateMachine<null, null, string> {
@@ -44,7 +44,7 @@ async function hostsNamed(...names: string[]) {
   })
   const open = async (id: string, more: Partial<HostOptions<null, null, string>> = {}): Promise<Histories> => {
     const options = { id, hosts, dataDir: join(root, id), logger: SILENT_LOGGER, exactlyOnce: true, stateMachine: () => history(1) }
-    const host = await Host.open({ ...options, ...more })
+    const host = await openMachineHost({ ...options, ...more })
     opened.push(host)
     return host
   }

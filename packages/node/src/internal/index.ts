@@ -30,9 +30,10 @@ export {
   requireStorable,
   unserializable,
 } from '../replica/kinds.js'
-export { Host } from '../host/host.js'
+export { HOST_OPTIONS, openCheckedHost, openMachineHost } from '../host/host.js'
+export { type HostedProgram, PORTABLE_CLIENT } from '../host/hosted-program.js'
 export type { GroupCallOptions, GroupClient, GroupClientOptions } from '../host/client-types.js'
-export type { GroupContext, GroupEvent, GroupInfo, HostCallOptions, HostDetail, HostOptions } from '../host/host-types.js'
+export type { GroupContext, GroupEvent, GroupInfo, Host, HostCallOptions, HostDetail, HostOptions } from '../host/host-types.js'
 export type { NodeReplica } from '../replica/node-replica-type.js'
 export {
   checkOperatingOptions,
@@ -57,4 +58,5 @@ export {
 } from '../replica/values.js'
 export { readSaved, type SavedSnapshot } from '../restore/saved-snapshot.js'
 export { syncName } from '../restore/sync-name.js'
+export { SkippingClock } from '../test-store/skipping-clock.js'
 export { type TestStore, testStore, type TestStoreOptions } from '../test-store/test-store.js'

@@ -8,6 +8,7 @@
  */
 import { decodeValue, encodeValue, encodeWith, isObject, requireStorable } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
+import type { TimerChange } from '../timers/timer-table.js'
 import type { Editor } from './editor.js'
 
 /** Stored operation codes. Their arguments (a, b) are, in order: (key, value), (key), (start, [count, items]), (time), (offset, bytes). */
@@ -16,6 +17,8 @@ export const OPERATION = { set: 0, delete: 1, splice: 2, setTime: 3, write: 4 } 
 export interface Changes {
   readonly paths: Uint8Array
   readonly operations: Uint8Array
+  /** Present if the command has set or cancelled timers. */
+  readonly timers?: readonly TimerChange[]
 }
 
 export const NO_CHANGES: Changes = { paths: new Uint8Array(0), operations: new Uint8Array(0) }

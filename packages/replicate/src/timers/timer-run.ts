@@ -1,0 +1,73 @@
+/**
+ * Runs the timers that are due, in one batch. A timer's record removes it, or gives it a later time if its command has failed. So a timer
+ * takes effect once, as any record does. Nobody waits for it and could give up, so its command always has a time limit.
+ */
+import { messageOf } from '@balsa/util/internal'
+import type { Batch } from '../batch.js'
+import { decodeCall } from '../call-entry.js'
+import type { MemberContext } from '../member-context.js'
+import { errorOf } from '../results.js'
+import { NO_CHANGES } from '../state/changes.js'
+import type { QueuedTimer, StoredTimer } from './timer-table.js'
+
+const MAX_TIMERS = 256
+const FIRST_RETRY_MS = 1000
+const MAX_RETRY_MS = 300_000
+const MAX_MESSAGE_LENGTH = 1000
+
+export class TimerRun {
+  readonly #context: MemberContext
+  readonly #nowMs: number
+  readonly #due: readonly QueuedTimer[]
+  #failed: (readonly [key: string, timer: StoredTimer])[] = []
+  #current: QueuedTimer | undefined
+
+  constructor(context: MemberContext, nowMs: number) {
+    this.#context = context
+    this.#nowMs = nowMs
+    this.#due = context.machine().timers.dueBy(nowMs, MAX_TIMERS)
+  }
+
+  get isEmpty(): boolean {
+    return this.#due.length === 0
+  }
+
+  writeRecords(batch: Batch): void {
+    /** The keys that an earlier timer of this batch has set or cancelled. */
+    const changed = new Set<string>()
+    for (const queued of this.#due) {
+      if (changed.has(queued.key)) continue
+      this.#current = queued
+      const { result, changes } = batch.run(queued.timer)
+      this.#current = undefined
+      for (const [key] of changes.timers ?? []) changed.add(key)
+      const hasRoom = result.ok
+        ? batch.write({ changes: { ...changes, timers: [[queued.key, null], ...(changes.timers ?? [])] } })
+        : this.#writeFailure(batch, queued, messageOf(errorOf(result)))
+      if (!hasRoom) return
+    }
+  }
+
+  /** Call it with a new batch if `writeRecords` was interrupted. The timers before the interrupted one run again. */
+  writeInterruption(batch: Batch, afterMs: number): void {
+    this.#failed = []
+    if (this.#current !== undefined) this.#writeFailure(batch, this.#current, `the command was interrupted after ${afterMs} ms`)
+  }
+
+  /** Call it once the batch has taken effect. */
+  report(): void {
+    for (const [key, timer] of this.#failed) {
+      const [, command] = decodeCall(timer)
+      const fields = { key, command, attempts: timer.failure?.attempts, error: timer.failure?.message }
+      this.#context.ports.logger.error(fields, "a timer's command failed, and will be retried")
+    }
+  }
+
+  #writeFailure(batch: Batch, { key, timer }: QueuedTimer, message: string): boolean {
+    const earlier = timer.failure?.attempts ?? 0
+    const retryAtMs = this.#nowMs + Math.min(FIRST_RETRY_MS * 2 ** earlier, MAX_RETRY_MS)
+    const failed = { ...timer, failure: { attempts: earlier + 1, retryAtMs, message: message.slice(0, MAX_MESSAGE_LENGTH) } }
+    this.#failed.push([key, failed])
+    return batch.write({ changes: { ...NO_CHANGES, timers: [[key, failed]] } })
+  }
+}
