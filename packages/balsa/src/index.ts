@@ -119,16 +119,21 @@ export { connect, type ConnectOptions, type SecretConnectOptions } from '@balsa/
 export { type NodeReplicaOptions, type OpenReplicaOptions, Replica } from '@balsa/node/internal'
 export type { NodeReplica } from '@balsa/node/internal'
 export {
+  type ClusterReport,
   type GroupCallOptions,
   type GroupClient,
   type GroupClientOptions,
   type GroupContext,
   type GroupEvent,
   type GroupInfo,
+  type GroupReport,
   Host,
   type HostCallOptions,
   type HostDetail,
   type HostOptions,
+  type HostReport,
+  type MemberReport,
+  type ReportedError,
 } from '@balsa/node/internal'
 export type { ManagedStore } from '@balsa/node/internal'
 export type { BackupInfo, ManagementOptions, StoreStatus } from '@balsa/node/internal'

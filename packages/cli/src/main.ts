@@ -1,3 +1,4 @@
+import { BalsaError } from '@balsa/raft'
 import { Argument, Command, CommanderError, Help, Option } from 'commander'
 import { withPlainSwitches } from './boolean-flags.js'
 import type { Choose, Example, WithCommon } from './command-types.js'
@@ -6,6 +7,7 @@ import { addConsole } from './console-command.js'
 import { addCoordination } from './coordination-commands.js'
 import { addData } from './data-commands.js'
 import { addDev } from './dev-command.js'
+import { addGroups, addHosts } from './host-commands.js'
 import { addPlayground } from './playground-command.js'
 import { EXIT, EXIT_MEANINGS, type Io } from './io.js'
 import { addJobs } from './job-commands.js'
@@ -14,7 +16,7 @@ import { addUsers } from './user-commands.js'
 import { type CommonFlags, commonOptions, directoryOf, hasSecretFile } from './options.js'
 import { withPassword } from './password.js'
 import { withStatusLine } from './status-line.js'
-import { describeError, exitCodeOf, UsageError } from './text.js'
+import { describeError, exitCodeOf, isForHosts, UsageError } from './text.js'
 import { VERSION } from './version.js'
 
 /** A selected command. Resolves with an {@link EXIT} code, or with the exit code of a child process. */
@@ -43,7 +45,7 @@ function withCommon(command: Command, examples: readonly Example[]): Command {
     .addOption(
       common(
         '--endpoints <host:port,...>',
-        "client addresses of members, or a single node's data directory (environment: BALSA_ENDPOINTS; default: 127.0.0.1:2379)",
+        "client addresses of members, ports of hosts, or a single node's data directory (environment: BALSA_ENDPOINTS; default: 127.0.0.1:2379)",
       ),
     )
     .addOption(common('--secret-file <file>', "the cluster's secret, for peer://host:port endpoints (environment: BALSA_SECRET)"))
@@ -99,6 +101,8 @@ function buildProgram(io: Io, chosen: (run: ChosenCommand, path: string, flags: 
   addConsole(program, io, choose, withCommon)
   addAlarms(program, io, choose, withCommon)
   addMembers(program, io, choose, withCommon)
+  addHosts(program, io, choose, withCommon)
+  addGroups(program, io, choose, withCommon)
   addUsers(program, io, choose, withEtcd)
   addRecovery(program, io, choose)
   addSnapshots(program, io, choose)
@@ -149,6 +153,7 @@ const collect = (directory: string, before: readonly string[] = []): readonly st
 function addRecovery(program: Command, io: Io, choose: Choose): void {
   withCommon(program.command('doctor'), [
     { does: 'check every member of a running cluster', line: 'balsactl doctor' },
+    { does: 'check the hosts of Host.open, and their groups', line: 'balsactl --endpoints peer://10.0.0.1:7001 doctor' },
     { does: 'check a stopped member', line: 'balsactl doctor --data-dir n1.balsa' },
   ])
     .description('Check a cluster or a data directory. Verifies stored data and says what to do about each problem.')
@@ -347,10 +352,30 @@ const OFFLINE: ReadonlySet<string> = new Set([
   'snapshot convert',
 ])
 
+/** Runs a command for a store. If it reaches none, and an endpoint turns out to be a host, says which commands are for hosts. */
+async function refusingHosts(run: ChosenCommand, name: string, flags: CommonFlags, io: Io): Promise<number> {
+  const refuseHost = async (): Promise<void> => {
+    const found = await (await import('./hosts/find-host.js')).findHost(flags, io)
+    if (found === null) return
+    throw new BalsaError('UNSUPPORTED', `${found.endpoint} is a host of groups (Host.open), and this command is for a store`, {
+      hint: 'For hosts, use balsactl group list, host list or doctor. See balsactl group --help and balsactl host --help.',
+    })
+  }
+  const code = await run().catch(async (error: unknown) => {
+    // `console` refuses other endpoints than peer:// without connecting.
+    if (exitCodeOf(error) === EXIT.unreachable || name === 'console') await refuseHost()
+    throw error
+  })
+  // These exit with the code of a child process.
+  if (code === EXIT.unreachable && !HOLDING.has(name)) await refuseHost()
+  return code
+}
+
 /** Runs a command. If its endpoint is a data directory, keeps that open meanwhile. */
 async function atEndpoints(run: ChosenCommand, name: string, flags: CommonFlags, io: Io): Promise<number> {
-  const path = OFFLINE.has(name) || name === 'completion' || 'dataDir' in flags ? null : directoryOf(flags, io)
-  if (path === null) return run()
+  if (OFFLINE.has(name) || isForHosts(name) || name === 'completion' || 'dataDir' in flags) return run()
+  const path = directoryOf(flags, io)
+  if (path === null) return name === 'doctor' ? run() : refusingHosts(run, name, flags, io)
   if (name.startsWith('member ') && name !== 'member list')
     throw new UsageError('a single node has no peer port; to grow it, reopen it with id and members')
   const { withDirectory } = await import('./directory.js')

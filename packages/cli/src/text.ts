@@ -16,7 +16,7 @@ const UNREACHABLE: ReadonlySet<ErrorCode> = new Set([
   'TRANSFER_IN_PROGRESS',
 ])
 
-const NOT_FOUND: ReadonlySet<ErrorCode> = new Set(['MEMBER_UNKNOWN', 'USER_UNKNOWN', 'ROLE_UNKNOWN', 'NOT_GRANTED'])
+const NOT_FOUND: ReadonlySet<ErrorCode> = new Set(['MEMBER_UNKNOWN', 'GROUP_UNKNOWN', 'USER_UNKNOWN', 'ROLE_UNKNOWN', 'NOT_GRANTED'])
 
 export function exitCodeOf(error: unknown): ExitCode {
   if (error instanceof UsageError) return EXIT.usage
@@ -36,7 +36,8 @@ export function describeError(error: unknown, context: { readonly command: strin
   // Do not list the endpoints for a refusal, because every member would refuse in the same way.
   const answered = error.family === 'refused' && !UNREACHABLE.has(error.code)
   const asked = endpoints === '' || answered ? '' : ` (asked ${escapeControl(endpoints)})`
-  return `${invoked}: ${error.code}: ${escapeControl(error.message)}${asked}\nNext: ${nextStep(error, context.command, endpoints)}\n`
+  const next = (isForHosts(context.command) ? nextStepAtHosts : nextStep)(error, context.command, endpoints)
+  return `${invoked}: ${error.code}: ${escapeControl(error.message)}${asked}\nNext: ${next}\n`
 }
 
 /** Maps the first word of a command to the command that shows whether its change was applied. */
@@ -49,6 +50,18 @@ const SHOWN_BY: ReadonlyMap<string, string> = new Map([
   ['lease', 'lease list'],
   ['alarm', 'alarm list'],
 ])
+
+/** Whether this is one of the commands for a cluster of hosts. */
+export const isForHosts = (command: string): boolean => /^(?:host|group) /.test(command)
+
+/** The library's hints for these codes name its calls, or suit a lone replica. */
+function nextStepAtHosts(error: BalsaError, command: string, endpoints: string): string {
+  const balsactl = `balsactl --endpoints ${endpoints}`
+  const list = command === 'host add' || command === 'host remove' ? 'host list' : 'group list'
+  if (error.family === 'unknown') return `the hosts finish a change that they have recorded; check it with ${balsactl} ${list}`
+  if (error.code === 'GROUP_UNKNOWN') return `${balsactl} group list`
+  return error.hint === undefined || error.code === 'DEADLINE' ? `${balsactl} doctor` : escapeControl(error.hint)
+}
 
 function nextStep(error: BalsaError, command: string, endpoints: string): string {
   // migrate uses --from and --to, not --endpoints.

@@ -39,24 +39,26 @@ export function memberTls({
   directory,
 }: Pick<CommonOptions, 'endpoints' | 'secure' | 'tls' | 'secret' | 'directory'>): DialOptions | null {
   if (directory !== undefined) return directory
-  if (secret !== undefined) return readSecret(secret)
+  if (secret !== undefined) return { connect: readSecret(secret, pskClientConnect) }
   const read = readTls(tls, secure ? ['https://'] : endpoints)
   return secure ? read : null
 }
 
-function readSecret({ file, dotenv, variable, warnOnce }: NonNullable<CommonOptions['secret']>): DialOptions {
+/** Reads the secret, and returns how `dial` connects with it. Throws UsageError. */
+export function readSecret(source: NonNullable<CommonOptions['secret']>, dial: (secret: string) => Connect): Connect {
+  const { file, dotenv, variable, warnOnce } = source
   if (dotenv !== undefined) {
-    const connect = connectWith(`--dotenv ${dotenv}`, () => secretInDotenv(readTextFile(dotenv)))
-    return { connect: reportingRefusals(connect, () => warnOnce(`--dotenv ${dotenv}: a member refused the secret. ${DOTENV_HINT}`)) }
+    const connect = connectWith(`--dotenv ${dotenv}`, () => secretInDotenv(readTextFile(dotenv)), dial)
+    return reportingRefusals(connect, () => warnOnce(`--dotenv ${dotenv}: a member refused the secret. ${DOTENV_HINT}`))
   }
-  if (file !== undefined) return { connect: connectWith('--secret-file', () => readTextFile(file).trim()) }
-  if (variable) return { connect: connectWith('BALSA_SECRET', () => variable) }
+  if (file !== undefined) return connectWith('--secret-file', () => readTextFile(file).trim(), dial)
+  if (variable) return connectWith('BALSA_SECRET', () => variable, dial)
   throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file, or --dotenv .env")
 }
 
-function connectWith(source: string, secret: () => string): Connect {
+function connectWith(source: string, secret: () => string, dial: (secret: string) => Connect): Connect {
   try {
-    return pskClientConnect(secret())
+    return dial(secret())
   } catch (error) {
     throw new UsageError(`${source}: ${messageOf(error)}`)
   }

@@ -12,6 +12,7 @@ import {
   probesOn,
   soleMember,
   tokenIdOf,
+  type Upgrade,
 } from '@balsa/host/internal'
 import { asMemberId } from '@balsa/raft'
 import { type BootstrapOptions, drawId, findStartingPoint, type Logger, SILENT_LOGGER } from '@balsa/raft/internal'
@@ -27,11 +28,18 @@ export interface Search extends Pick<BootstrapOptions, 'kind' | 'aloneAfterMs' |
   readonly mayDeferWait?: boolean
 }
 
-export const accessOf = (cluster: Cluster): PeerAccess => ({
+export const accessOf = (cluster: Cluster, onUpgrade?: (upgrade: Upgrade) => void): PeerAccess => ({
   listeners: [cluster.listen],
   tokenId: tokenIdOf(cluster.token),
   port: (members) =>
-    new PeerPort({ listeners: [cluster.listen], secure: peerSocketsOf(cluster), insecure: false, clock: new NodeClock(), members }),
+    new PeerPort({
+      listeners: [cluster.listen],
+      secure: peerSocketsOf(cluster),
+      insecure: false,
+      clock: new NodeClock(),
+      members,
+      onUpgrade,
+    }),
 })
 
 /** The waits before a bootstrap. `waitForAllMembersMs` applies even if no peer is found, or two minorities could each form a cluster. */

@@ -73,11 +73,11 @@ describe("doctor on a stopped host's directory", () => {
     expect({ code, levels }).toEqual({ code: 1, levels: { 'list of groups': 'ok', 'group "acme"': 'problem', 'group "bolt"': 'problem' } })
   })
 
-  it('reports a group whose directory is missing, with the call that replaces it', async () => {
+  it('reports a group whose directory is missing, with the command that replaces it', async () => {
     const { levels, problems } = await doctor((files) => rmSync(files(folders.get('bolt') ?? '')[0] ?? '', { recursive: true }))
     expect(levels).toEqual({ 'list of groups': 'ok', 'group "acme"': 'ok', 'group "bolt"': 'problem' })
     expect(problems).toMatchObject([
-      { text: expect.stringMatching(/^DISK_REPLACED/), next: expect.stringContaining('move("bolt", { from: "a", to: "a" })') },
+      { text: expect.stringMatching(/^DISK_REPLACED/), next: expect.stringContaining('balsactl group move bolt --from a --to a') },
     ])
   })
 
@@ -90,7 +90,9 @@ describe("doctor on a stopped host's directory", () => {
     ['destroyed', (files: (pattern: string) => string[]) => files('*.wal').forEach(overwrite)],
     ['missing', (files: (pattern: string) => string[]) => files('!(groups)').forEach((path) => rmSync(path, { recursive: true }))],
   ])('checks the groups by their folders if the list is %s', async (_how, damage) => {
-    const { levels } = await doctor(damage)
+    const { levels, problems } = await doctor(damage)
+    expect(problems[0]?.next).toMatch(/replaceLostDisk.*balsactl recover/)
+    expect(problems[0]?.next).not.toMatch(/member replace|salvage/)
     expect(levels).toEqual({
       'list of groups': 'problem',
       [`group in ${folders.get('acme')}`]: 'ok',

@@ -1,11 +1,15 @@
 import { escapeControl } from '@balsa/server/internal'
 import { checkCluster } from '../doctor/cluster.js'
 import { checkDirectory } from '../doctor/directory.js'
-import type { Finding } from '../doctor/finding.js'
+import type { Finding, Report } from '../doctor/finding.js'
+import { checkHosts, uncheckedHosts } from '../doctor/hosts.js'
+import { findHost } from '../hosts/find-host.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
-import { type CommonFlags, commonOptions } from '../options.js'
+import { fetchCluster } from '../member-report.js'
+import { type CommonFlags, type CommonOptions, commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { withStatusLine } from '../status-line.js'
+import { memberTls } from '../tls.js'
 
 export interface DoctorFlags extends CommonFlags {
   readonly dataDir?: readonly string[]
@@ -17,7 +21,7 @@ const LEVEL_WIDTH = 9
 export async function doctor(flags: DoctorFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const findings = await withStatusLine(io, 'Checking', async (_, report) => {
-    if (flags.dataDir === undefined) return checkCluster(options, report)
+    if (flags.dataDir === undefined) return checkRunning(options, flags, io, report)
     const found: Finding[] = []
     for (const directory of flags.dataDir) found.push(...(await checkDirectory(directory, report)))
     return found
@@ -25,6 +29,13 @@ export async function doctor(flags: DoctorFlags, io: Io): Promise<ExitCode> {
   const healthy = findings.every(({ level }) => level !== 'problem')
   await io.out(options.output === 'json' ? json({ healthy, findings }) : findings.map((finding) => describe(finding, io)).join(''))
   return healthy ? EXIT.ok : EXIT.failed
+}
+
+/** A host serves no status, so the endpoints may be hosts only if none has sent one. */
+async function checkRunning(options: CommonOptions, flags: CommonFlags, io: Io, report: Report): Promise<Finding[]> {
+  const members = await fetchCluster(options.endpoints, options.timeoutMs, memberTls(options))
+  const host = members.every(({ status }) => status === null) ? await findHost(flags, io) : null
+  return host === null ? checkCluster(members, options, report) : checkHosts(host.options).catch(uncheckedHosts)
 }
 
 function describe({ level, subject, text, next }: Finding, io: Io): string {

@@ -1,9 +1,8 @@
 import { NodeService } from '@balsa/proto/balsa-v1'
 import { BalsaError } from '@balsa/raft'
-import { type EndpointReport, fetchCluster, warnings } from '../member-report.js'
+import { type EndpointReport, warnings } from '../member-report.js'
 import type { CommonOptions } from '../options.js'
 import { withCalls, withClient } from '../store.js'
-import { memberTls } from '../tls.js'
 import { type Finding, percent, type Report } from './finding.js'
 
 const READ_LOG = "Read the member's log. If it is stopped, run balsactl doctor --data-dir DIRECTORY on its machine."
@@ -16,9 +15,8 @@ const NOT_AVAILABLE: Partial<Record<BalsaError['code'], string>> = {
 /** The minimum time to wait for a progress message. A member that is verifying its data file sends two per second. */
 const MIN_SILENCE_MS = 10_000
 
-/** Checks every member that the endpoints know of. Data files are verified one at a time, to limit the load. */
-export async function checkCluster(options: CommonOptions, report: Report): Promise<Finding[]> {
-  const members = await fetchCluster(options.endpoints, options.timeoutMs, memberTls(options))
+/** Checks the members of a store. Data files are verified one at a time, to limit the load. */
+export async function checkCluster(members: readonly EndpointReport[], options: CommonOptions, report: Report): Promise<Finding[]> {
   const findings = warnings(members).map(
     (text): Finding => ({ level: 'problem', subject: 'cluster', text, next: 'See docs/troubleshooting.md.' }),
   )

@@ -4,10 +4,13 @@ import { BalsaError, type FileSystem } from '@balsa/raft'
 import {
   type Diagnosis,
   diagnoseStore,
+  findIdentity,
   IDENTITY_NAME,
   IncarnationTable,
+  isDamage,
   isHostDirectory,
   readStoppedHost,
+  recoverHostsAdvice,
   refuseLostWritesIn,
   type StoreOptions,
 } from '@balsa/raft/internal'
@@ -20,6 +23,7 @@ const LOCAL_REPAIR = 'Start the member: it repairs this from its own files.'
 const PEER_REPAIR =
   'Start the member while the others are running: it repairs itself from them. If it stops instead, run balsactl member replace. ' +
   'Without a healthy majority, run balsactl recover on all remaining directories.'
+const LIST_REPAIR = 'Start the host while the others are running: it repairs the list from them. The rest applies only if it stops.'
 const DROP_HISTORY = 'Start the member: it compacts past the damaged old revisions. Every current key is intact.'
 const FETCH = 'Start the member while a healthy one is running: it keeps its log and fetches the state.'
 const KEEP = 'Keep the directory: it may hold writes that no backup has.'
@@ -57,8 +61,24 @@ function problemOf(subject: string, error: unknown): Finding {
 /** A host's own files hold only the list of groups. Each group has a directory below them. */
 async function checkHost(subject: string, store: StoreOptions, report: Report): Promise<Finding[]> {
   const listSubject = `${subject}: list of groups`
-  const ofList = await checkFiles(listSubject, store, report).catch((error: unknown) => problemOf(listSubject, error))
+  const found = await checkFiles(listSubject, store, report).catch((error: unknown) => problemOf(listSubject, error))
+  const ofList = found.level === 'ok' ? found : { ...found, ...(await adviceForList(subject, store)) }
   return [ofList, ...(await checkGroups(subject, store, ofList.level === 'ok' ? await readStoppedHost(store) : null, report))]
+}
+
+/** The advice for a store's files names commands that a host does not have. Other failures, such as an I/O error, keep their own. */
+async function adviceForList(subject: string, store: StoreOptions): Promise<Pick<Finding, 'next'>> {
+  const recover = { next: recoverHostsAdvice(subject) }
+  try {
+    if ((await findIdentity(store.fileSystem, store.directory, crc32)) === null) return recover
+    const found = await diagnoseStore(store, [], () => Promise.resolve(null))
+    if (found.damage === null) return recover
+    if (found.isRepairable) return { next: 'Start the host: it repairs this from its own files.' }
+    return found.isAlone === false ? { next: `${LIST_REPAIR} ${recover.next}` } : recover
+  } catch (error) {
+    if (!(error instanceof BalsaError)) throw error
+    return isDamage(error) ? recover : {}
+  }
 }
 
 interface CheckedDirectory {

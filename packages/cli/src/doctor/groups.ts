@@ -9,6 +9,7 @@ import {
   type StoppedHost,
   type StoreOptions,
 } from '@balsa/raft/internal'
+import { groupCommand } from '../hosts/report-text.js'
 import type { Finding, Report } from './finding.js'
 
 /** A member of a group that this host has, or should have. */
@@ -20,7 +21,7 @@ interface Expected {
 }
 
 const LOCAL_REPAIR = 'Start the host: it repairs this from its own files, unless the state machine is on disk.'
-const ONLY_COPY = "Keep the directory: it is the group's only copy. Bring the group back from a backup, with the host's restore."
+const ONLY_COPY = "Keep the directory: it is the group's only copy. Bring the group back from a backup, with balsactl group restore."
 
 /** `known` is null if the list of groups is damaged. The groups are then reported by their folders. */
 export async function checkGroups(subject: string, host: StoreOptions, known: StoppedHost | null, report: Report): Promise<Finding[]> {
@@ -82,9 +83,9 @@ async function checkMember(store: StoreOptions, member: Expected): Promise<Verdi
 }
 
 function newCopy({ listed }: Expected): string {
-  const [group, host] = listed === null ? ['name', 'host'] : [JSON.stringify(listed.group), JSON.stringify(listed.host)]
+  const { group, host } = listed ?? { group: 'GROUP', host: 'HOST' }
   return (
-    'Start the host while the others are running. If list() then shows the group as failed, ' +
-    `call move(${group}, { from: ${host}, to: ${host} }). If the group has no healthy majority, restore its backup.`
+    'Start the host while the others are running. If the group has no healthy majority, restore its backup. ' +
+    `Otherwise, if balsactl group list shows this member as failed, run ${groupCommand('move', group, '--from', host, '--to', host)}`
   )
 }

@@ -5,11 +5,12 @@
  * then accepts TLS as well, and the member dials with TLS first and without it second. In the second, each member drops the plain
  * listener. From then on it never dials without TLS, so a network attacker cannot downgrade it.
  *
- * The port also answers `GET /members`, behind the same TLS, because a joining member knows only peer URLs.
+ * The port also answers `GET /members`, behind the same TLS, because a joining member knows only peer URLs. A host's port also takes
+ * HTTP upgrades there, for its operator.
  */
 import { createServer as createHttpServer, get, type IncomingMessage } from 'node:http'
 import type { Server, Socket } from 'node:net'
-import type { Clock } from '@balsa/raft'
+import type { Clock, Timer } from '@balsa/raft'
 import { messageOf } from '@balsa/util/internal'
 import { readText } from '../fs/text-input.js'
 import { formatAddress, isLocalListener, type Listener, parseAddress } from './address.js'
@@ -27,6 +28,16 @@ export interface PeerPortOptions {
   readonly clock: Clock
   /** Returns the body of `GET /members`. The status is 503 if it returns null or an object with the field `starting`. */
   readonly members?: () => object | null
+  /** Takes over a connection that asks for an HTTP upgrade. Default: the request is answered like any other. Must not throw. */
+  readonly onUpgrade?: ((upgrade: Upgrade) => void) | undefined
+}
+
+export interface Upgrade {
+  /** The value of the header `Upgrade`. */
+  readonly protocol: string
+  readonly socket: Socket
+  /** Whether the caller has authenticated as `host`, by the rule for a peer there. */
+  isFor(host: string): boolean
 }
 
 const TLS_HANDSHAKE_RECORD = 0x16
@@ -37,6 +48,8 @@ export class PeerPort {
   readonly #options: PeerPortOptions
   /** Peers whose last TLS handshake failed. */
   readonly #withoutTls = new Set<string>()
+  /** The time limits of the connections that have sent an HTTP request. */
+  readonly #httpTimers = new WeakMap<object, Timer>()
   readonly #http = createHttpServer(({ url }, response) => {
     const members = url === '/members' ? this.#options.members?.() : undefined
     const status = members === undefined ? 404 : members === null || 'starting' in members ? 503 : 200
@@ -46,17 +59,29 @@ export class PeerPort {
   constructor(options: PeerPortOptions) {
     this.#options = options
     this.#http.maxRequestsPerSocket = 1
+    const { onUpgrade } = options
+    if (onUpgrade === undefined) return
+    this.#http.on('upgrade', ({ headers, socket }, stream, head) => {
+      // A caller sends nothing more until it has the response.
+      if (stream !== socket || head.length > 0) return void socket.destroy()
+      this.#httpTimers.get(socket)?.cancel()
+      onUpgrade({ protocol: headers.upgrade ?? '', socket, isFor: (host) => this.#isFor(socket, host) })
+    })
   }
 
   /** Returns sockets that serve `listener` and dial peers. */
   socketsFor(listener: Listener): PeerSockets {
-    const { secure } = this.#options
     return {
       connect: this.#connect,
       createServer: (onPeer, onClient) => this.#createServer(listener, onPeer, onClient),
-      // Skip the host check for an unencrypted socket, which can only have come from a plain listener.
-      isFor: (socket, host) => secure === null || !('encrypted' in socket) || secure.isFor(socket, host),
+      isFor: (socket, host) => this.#isFor(socket, host),
     }
+  }
+
+  /** Skips the host check for an unencrypted socket, which can only have come from a plain listener. */
+  #isFor(socket: Socket, host: string): boolean {
+    const { secure } = this.#options
+    return secure === null || !('encrypted' in socket) || secure.isFor(socket, host)
   }
 
   /** Requests the member list from the peer port at `address`. Rejects with the reason for a failure. */
@@ -112,7 +137,8 @@ export class PeerPort {
     socket.on('error', () => undefined).once('close', () => timer.cancel())
     socket.once('data', (head: Buffer) => {
       socket.pause().unshift(head)
-      if (head[0] !== HTTP_GET) timer.cancel()
+      if (head[0] === HTTP_GET) this.#httpTimers.set(socket, timer)
+      else timer.cancel()
       if (head[0] === TLS_HANDSHAKE_RECORD && tls !== undefined) return void tls.emit('connection', socket)
       if (head[0] === HTTP_GET) this.#http.emit('connection', socket)
       else onPeer(socket)

@@ -28,7 +28,7 @@ const MIN_SECRET_BYTES = 32
 const IDENTITY = 'balsa-peer-1'
 const CLIENT_ALPN = 'balsa-client'
 const OTHER_TOKEN_ALPN = `${CLIENT_ALPN}/other-token`
-const NO_CLIENTS = 'this port accepts no clients: it belongs to replicate or Replica.open'
+const NO_CLIENTS = 'this port accepts no clients: it belongs to replicate, Replica.open or Host.open'
 /** Node's PSK callbacks work only with the SHA-256 suites. */
 const TLS_OPTIONS = {
   minVersion: 'TLSv1.3',
@@ -102,7 +102,13 @@ function connectWith(first: Offer, second: Offer, alpn: { readonly ALPNProtocols
 
 /** Returns how a client dials peer ports. Throws as {@link requireSecret}. */
 export function pskClientConnect(secret: string | Uint8Array, previous: string | Uint8Array = secret, tokenId?: number): Connect {
-  const dial = connectWith(namedOffer(secret), namedOffer(previous), { ALPNProtocols: clientProtocols(tokenId) })
+  return explaining(connectWith(namedOffer(secret), namedOffer(previous), { ALPNProtocols: clientProtocols(tokenId) }))
+}
+
+/** Returns how an operator dials a peer port for HTTP. Throws as {@link requireSecret}. */
+export const pskOperatorConnect = (secret: string): Connect => explaining(connectWith(namedOffer(secret), namedOffer(secret)))
+
+function explaining(dial: Connect): Connect {
   return (target, onReady) => {
     const socket = dial(target, onReady).once('error', explainHandshake)
     return socket.once('secureConnect', () => socket.off('error', explainHandshake))

@@ -12,7 +12,7 @@ import type { Clock } from '@balsa/raft'
 import { messageOf } from '@balsa/util/internal'
 import type { PeerSockets } from '../net/peer-sockets.js'
 import { socketFailure } from '../net/socket-failure.js'
-import { type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'
+import { type Connect, type ConnectTarget, SOCKET_OPTIONS } from '../net/sockets.js'
 import { TcpDialer } from '../net/tcp-dialer.js'
 import type { TlsPolicy, TlsSource } from './tls-files.js'
 import { allCertificatesIn, ClientAnchors, coversHost, overrulesForServer } from './certificate-rules.js'
@@ -260,8 +260,11 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
 
 /** Creates a dialer for members' client ports. A null `tls` means plain TCP. */
 export function dialerFor(clock: Clock, tls: Dialing | null): TcpDialer {
-  if (tls === null) return new TcpDialer({ clock })
+  return new TcpDialer(tls === null ? { clock } : { clock, connect: tlsClientConnect(tls) })
+}
+
+export function tlsClientConnect(tls: Dialing): Connect {
   // Pass no policy, because the allow lists of a client listener apply to its clients, not to other servers.
   const gate = certificateGate('server', tls, () => undefined)
-  return new TcpDialer({ clock, connect: (target, onReady) => connectTls(target, tls, gate, onReady) })
+  return (target, onReady) => connectTls(target, tls, gate, onReady)
 }

@@ -5,6 +5,7 @@ import type { OpenReplicaOptions } from '../node-replica.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { MachineFactory } from '../replica/user-machine.js'
 import type { GroupClient, GroupClientOptions } from './client-types.js'
+import type { ClusterReport } from './report/report-types.js'
 
 export type { GroupEvent, GroupInfo }
 
@@ -90,6 +91,12 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   client(name: string, versions?: GroupClientOptions): GroupClient<Result, Query, Answer>
   /** Lists all groups by name, with their state on this host. With `stale` it needs no majority, and may lack recent changes. */
   list(options?: HostCallOptions & { readonly stale?: boolean }): Promise<GroupInfo[]>
+  /**
+   * Asks every host about its members, and returns each group's state, leader, lag and size, or only those of `group`. It needs no
+   * majority. A host that does not respond within 5 s, or half of the time limit, is reported as `unreachable`.
+   * @throws GROUP_UNKNOWN, DEADLINE (no majority confirms that `group` is unknown), INVALID, STOPPED.
+   */
+  report(options?: HostCallOptions & { readonly group?: string }): Promise<ClusterReport>
   /**
    * Replaces the group's member on `from`, which may be down, with a new one on `to`, which may be the same host. The group keeps serving.
    * If `to` has a member already and the group has four, six or so on, it only removes the one on `from`.

@@ -6,21 +6,24 @@ import { NodeClock } from '@balsa/host'
 import { type NodePorts, removeDirectory } from '@balsa/host/internal'
 import { BalsaError, type Replica } from '@balsa/raft'
 import { callSettingsOf, GroupHost, GroupList, HOST_TIMEOUTS, LIST_RESULTS, type ListResult, SharedLink } from '@balsa/raft/internal'
-import { checkOptions, invariant, messageOf, type OptionKind } from '@balsa/util/internal'
+import { checkOptions, invariant, type OptionKind } from '@balsa/util/internal'
 import type { Cluster } from '../cluster-options.js'
 import { errorsAsWarnings } from '../embedded/opening.js'
-import { lateCode } from '../late-code.js'
 import { MEMBERSHIP_DEADLINE_MS, replicaSettings } from '../node-replica.js'
 import { openNodeMember, warnerOf } from '../replica/node-member.js'
 import type { NodeReplica } from '../replica/node-replica-type.js'
 import type { SupervisedReplica } from '../replica/supervised-replica.js'
 import { valueCodec } from '../replica/values.js'
 import { checkVersions, clientCalls } from './client-calls.js'
+import { readGroupBackup } from './group-backup.js'
 import { defaultMaxGroups } from './group-limit.js'
 import { hostMetrics } from './host-metrics.js'
 import type { Host, HostCallOptions, HostOptions } from './host-types.js'
 import { LinkFailures } from './link-failures.js'
 import { openGroup } from './open-group.js'
+import { OperatorServer } from './operator/operator-server.js'
+import { clusterReport } from './report/cluster-report.js'
+import { OwnReports } from './report/own-reports.js'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 /** The list is replayed at each start, so keep its log short. */
@@ -54,6 +57,7 @@ export async function openHost<Result, Query, Answer>(
   let closeGroups = (): Promise<void> => Promise.resolve()
   let ports: NodePorts | undefined
   const failures = new LinkFailures()
+  const [operator, reports] = [new OperatorServer(), new OwnReports(options.dataDir)]
   const member = await openNodeMember(
     {
       ...options,
@@ -62,6 +66,8 @@ export async function openHost<Result, Query, Answer>(
       deadlineMs: MEMBERSHIP_DEADLINE_MS,
       shareNetwork: (network) => link.share(network),
       onTransportEvent: failures.record,
+      onUpgrade: operator.accept,
+      onReplica: reports.serveOn,
     },
     async (locked) => {
       ports = locked
@@ -87,11 +93,18 @@ export async function openHost<Result, Query, Answer>(
     listFolders: (path) => plan.ports.fileSystem.list(path),
     removeDirectory: (path) => removeDirectory(plan.ports.fileSystem, path),
   })
-  closeGroups = () => groups.close()
+  closeGroups = () => {
+    operator.close()
+    return groups.close()
+  }
+  reports.start(groups)
   // The list's member may have failed while it waited to join.
   void member.replica.closed.then(closeGroups)
   failures.warnLater(member.replica, warnerOf(`${call}: ${options.dataDir}`, options.logger))
-  return explained(hostCalls(groups, member), (error) => failures.explain(member.replica, error))
+  const parts = { name: cluster.own.name, groups, list, member, closeGroups }
+  const host = explained(hostCalls(parts), (error) => failures.explain(member.replica, error))
+  operator.start({ name: cluster.own.name, clusterId: () => link.identity.clusterId, host, groups, listReplica: member.replica })
+  return host
 }
 
 const WAITING_CALLS = [
@@ -99,6 +112,7 @@ const WAITING_CALLS = [
   'create',
   'group',
   'list',
+  'report',
   'move',
   'resize',
   'drain',
@@ -133,12 +147,19 @@ const limitOf = (...call: Parameters<typeof timeoutOf>): { readonly untilMs: num
   untilMs: performance.now() + timeoutOf(...call),
 })
 
-function hostCalls<Result, Query, Answer>(
-  groups: GroupHost<NodeReplica<Result, Query, Answer>>,
-  { replica: list, membership }: SupervisedReplica,
-): Host<Result, Query, Answer> {
+interface HostParts<Result, Query, Answer> {
+  readonly name: string
+  readonly groups: GroupHost<NodeReplica<Result, Query, Answer>>
+  readonly list: GroupList
+  readonly member: SupervisedReplica
+  closeGroups(): Promise<void>
+}
+
+function hostCalls<Result, Query, Answer>(parts: HostParts<Result, Query, Answer>): Host<Result, Query, Answer> {
+  const { groups } = parts
+  const { replica: list, membership } = parts.member
   const close = async (): Promise<void> => {
-    await groups.close()
+    await parts.closeGroups()
     await list.close({ transferLeadership: true })
   }
   return {
@@ -149,6 +170,8 @@ function hostCalls<Result, Query, Answer>(
     group: async (name, options = {}) => groups.group(name, limitOf('group', options)),
     client: (name, versions = {}) => clientCalls(groups.client(name, checkVersions(versions))),
     list: async (options = {}) => groups.list({ ...limitOf('list', options, { stale: 'boolean' }), stale: options.stale === true }),
+    report: async (options = {}) =>
+      clusterReport({ ...parts, listReplica: list }, timeoutOf('report', options, { group: 'string' }), options.group),
     move: async (name, options) => {
       const limit = limitOf('move', options ?? {}, { from: 'string', to: 'string' })
       if (options?.from === undefined || options.to === undefined) throw new BalsaError('INVALID', 'move needs the hosts from and to')
@@ -163,7 +186,7 @@ function hostCalls<Result, Query, Answer>(
     rebalance: async (options = {}) => groups.rebalance(limitOf('rebalance', options)),
     restore: async (name, path, options = {}) => {
       const timeoutMs = timeoutOf('restore', options, { hosts: 'any', from: 'string' })
-      await groups.restore(name, await readBackup(path), { timeoutMs, hosts: options.hosts, from: options.from })
+      await groups.restore(name, await readGroupBackup(path), { timeoutMs, hosts: options.hosts, from: options.from })
     },
     delete: async (name, options = {}) => groups.delete(name, limitOf('delete', options)),
     hosts: async (options = {}) => {
@@ -187,16 +210,4 @@ function hostCalls<Result, Query, Answer>(
     close,
     [Symbol.asyncDispose]: close,
   }
-}
-
-/** Verifies the whole file. Throws INVALID. */
-async function readBackup(path: string): Promise<Parameters<GroupHost<NodeReplica>['restore']>[1]> {
-  const { readSaved } = await lateCode('restore', import('../restore/saved-snapshot.js'))
-  const saved = await readSaved(path).catch((cause: unknown) => {
-    throw cause instanceof BalsaError ? cause : new BalsaError('INVALID', `restore: cannot read the backup: ${messageOf(cause)}`, { cause })
-  })
-  if (saved.isMachineState !== true) throw new BalsaError('INVALID', `restore: ${path} is not a backup of a group or of Replica.open`)
-  // Open the file only when it is read, because the restore may be refused first.
-  const chunks = { [Symbol.asyncIterator]: () => saved.chunks('')[Symbol.asyncIterator]() }
-  return { index: Math.max(1, saved.head.appliedIndex), timeMs: saved.head.timeMs, group: saved.group, chunks }
 }

@@ -5,7 +5,7 @@ export { FileLedger } from '../embedded/lock-ledger.js'
 export type { ManagedStore } from '../embedded/managed-store.js'
 export type { BackupInfo, ManagementOptions, MembershipCalls, StoreStatus } from '../embedded/management-types.js'
 export { backupRequest } from '../embedded/membership-calls.js'
-export { createBackupFile } from '../embedded/save-backup.js'
+export { createBackupFile, publishBackup } from '../embedded/save-backup.js'
 export { clientConnect, NOMINAL_ENDPOINT } from '../embedded/shared/client-connect.js'
 export { MemberLink } from '../embedded/shared/member-link.js'
 export { clusterOrSingle, readStoreOptions } from '../embedded/store-options.js'
@@ -33,6 +33,17 @@ export {
 export { Host } from '../host/host.js'
 export type { GroupCallOptions, GroupClient, GroupClientOptions } from '../host/client-types.js'
 export type { GroupContext, GroupEvent, GroupInfo, HostCallOptions, HostDetail, HostOptions } from '../host/host-types.js'
+export { readGroupBackup } from '../host/group-backup.js'
+export {
+  ERROR_TRAILER,
+  GREETING_HEADER,
+  type Greeting,
+  OPERATOR_PROTOCOL,
+  type OperatorCall,
+  pathOfCall,
+} from '../host/operator/protocol.js'
+export { errorFrom } from '../host/report/reported-error.js'
+export type { ClusterReport, GroupReport, HostReport, MemberReport, ReportedError } from '../host/report/report-types.js'
 export type { NodeReplica } from '../replica/node-replica-type.js'
 export {
   checkOperatingOptions,

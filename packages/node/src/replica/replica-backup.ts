@@ -11,18 +11,27 @@ type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 /** The iterators that backups have begun and not yet ended. */
 export type OpenSnapshots = Set<AsyncGenerator<Uint8Array, void>>
 
-/** Streams the state machine's snapshot into the file. It needs no space in the data directory, and holds no `exactlyOnce` sessions. */
-export async function backUpReplica(
+/** Takes the state of a backup, which is captured when the first chunk is requested. */
+export type BackupSink<Result> = (state: () => AsyncIterable<Uint8Array>) => Promise<Result>
+
+export const fileSink =
+  (path: string): BackupSink<BackupInfo> =>
+  (state) =>
+    saveBackup(path, state)
+
+/** Streams the state machine's snapshot into `sink`. It needs no space in the data directory, and holds no `exactlyOnce` sessions. */
+export async function backUpReplica<Result>(
   replica: Replica,
   machine: Pick<StateMachine, 'snapshot'>,
-  request: BackupRequest & { readonly group: string | undefined },
+  request: Pick<BackupRequest, 'stale' | 'timeoutMs'> & { readonly group: string | undefined },
   open: OpenSnapshots,
-): Promise<BackupInfo> {
-  const { path, stale, timeoutMs, group } = request
+  sink: BackupSink<Result>,
+): Promise<Result> {
+  const { stale, timeoutMs, group } = request
   if (replica.status().configuration.witnesses.includes(replica.id))
     throw new BalsaError('UNAVAILABLE', 'backup: this member is a witness: it holds no data', { hint: 'Ask another member.' })
   await (stale ? replica[RECOVERY].wait({ timeoutMs }) : replica.waitFor('caught-up', { timeoutMs }))
-  return saveBackup(path, () => capture(replica, machine, open, group))
+  return sink(() => capture(replica, machine, open, group))
 }
 
 /** Saves a state that no cluster has held yet. It counts as the first entry of the log. */

@@ -14,11 +14,11 @@ import {
 } from '@balsa/raft'
 import { CONNECTED, FAIL, type Lifecycle, type Outcome, PENDING_BYTES, ProposalLine, RECOVERY } from '@balsa/raft/internal'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
-import { backupRequest, membershipCalls } from '../embedded/membership-calls.js'
+import { type BackupRequest, backupRequest, membershipCalls } from '../embedded/membership-calls.js'
 import { manageMembership } from '../embedded/membership-requests.js'
 import { lateCode } from '../late-code.js'
 import type { OperatingCalls } from './operating-options.js'
-import type { OpenSnapshots } from './replica-backup.js'
+import type { BackupSink, OpenSnapshots } from './replica-backup.js'
 import type { ReplicaFront } from './replica-front.js'
 
 interface Parts {
@@ -35,6 +35,12 @@ interface Parts {
 }
 
 const POLL_MS = 50
+
+/** The key of the replica's call that streams a backup anywhere. */
+export const BACK_UP_TO: unique symbol = Symbol('back up to')
+export interface BackupSource {
+  [BACK_UP_TO]<Result>(sink: BackupSink<Result>, request: Pick<BackupRequest, 'stale' | 'timeoutMs'>): Promise<Result>
+}
 
 export class SupervisedReplica {
   /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
@@ -74,6 +80,7 @@ export class SupervisedReplica {
       closed,
       metrics: () => parts.metrics.render(),
       [ADD_METRICS]: (page: MetricsPage, group: string | null) => parts.metrics.addTo(page, group),
+      [BACK_UP_TO]: this.#backUpTo,
     })
   }
 
@@ -102,9 +109,14 @@ export class SupervisedReplica {
 
   async backup(path: string, options: ManagementOptions): Promise<BackupInfo> {
     const request = backupRequest(path, options, this.#parts.deadlineMs)
+    const { fileSink } = await lateCode('backup', import('./replica-backup.js'))
+    return this.#backUpTo(fileSink(request.path), request)
+  }
+
+  readonly #backUpTo: BackupSource[typeof BACK_UP_TO] = async (sink, request) => {
     const { backUpReplica } = await lateCode('backup', import('./replica-backup.js'))
     const { replica, machine } = this.#parts.lifecycle.front
-    return this.#guard(backUpReplica(replica, machine, { ...request, group: this.groupOfBackups() }, this.#openSnapshots))
+    return this.#guard(backUpReplica(replica, machine, { ...request, group: this.groupOfBackups() }, this.#openSnapshots, sink))
   }
 
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {

@@ -1,5 +1,6 @@
 /** The calls of a host. Each records its change in the list of groups, and waits while the hosts carry it out (reconciler.ts). */
 import { BalsaError, invariant } from '@balsa/util/internal'
+import type { MemberId } from '../base/types.js'
 import type { FoundingState } from '../log/found-from-state.js'
 import { drawId } from '../member/draw-id.js'
 import type { CallOptions } from '../replica/calls/calls.js'
@@ -8,7 +9,7 @@ import { GroupClient, type ProgramVersions } from './calls/group-client.js'
 import { type GroupEvent, GroupEvents, type GroupListener } from './group-events.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, type Succession, unknownGroup } from './group-list.js'
 import { candidatesOf, idsOf, isHostUp } from './known-hosts.js'
-import { type GroupInfo, LocalGroups, quoted, whereIs } from './local-groups.js'
+import { type GroupInfo, LocalGroups, type MemberView, quoted, whereIs } from './local-groups.js'
 import { restoreFiles } from './member-files.js'
 import { moveOutcome } from './move-outcome.js'
 import { type Limit, PlacementCalls, unfinished } from './placement-calls.js'
@@ -161,6 +162,11 @@ export class GroupHost<Opened extends OpenedMember> {
     return described.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
+  /** What this host knows of one of its own members. One that its list lacks so far is `opening`. */
+  viewOf(id: MemberId): MemberView {
+    return this.#local.viewOf(id)
+  }
+
   /** Resolves when the member on `to` votes in place of the one on `from`. Repeating the call during the move only waits for it. */
   async move(name: string, { from, to, ...limit }: Limit & { readonly from: string; readonly to: string }): Promise<void> {
     requireName(name)
@@ -174,7 +180,8 @@ export class GroupHost<Opened extends OpenedMember> {
     const isRepeated = succession.length > 1 && last.host === to && from !== to
     const member = isRepeated ? last : await this.#beginMove(name, last, to, limit)
     const late = unfinished(`the move of ${quoted(name)}`)
-    await this.#untilMoved(group, succession, member, limit, late)
+    const outcome = (): true | BalsaError | undefined => moveOutcome(group, succession, member, this.#ports.list.groups.get(name))
+    await this.#placement.untilEnded(outcome, limit, () => late)
     await this.#untilGone({ retired: succession }, limit, late)
   }
 
@@ -298,17 +305,6 @@ export class GroupHost<Opened extends OpenedMember> {
     )
     invariant(successor !== undefined, 'a recorded move has a successor')
     return successor
-  }
-
-  /** Waits until the move to `target` has ended. `before` and `moved` are the group and the vote at its start. */
-  async #untilMoved(before: ListedGroup, moved: Succession, target: HostedMember, limit: Limit, late: BalsaError): Promise<void> {
-    const outcome = (): true | BalsaError | undefined => moveOutcome(before, moved, target, this.#ports.list.groups.get(before.name))
-    while ((await this.#until(outcome, limit, () => late)) !== true) {
-      // A list that is being repaired has forgotten the move for a while.
-      await this.#catchUp(limit).catch(() => Promise.reject(late))
-      const confirmed = outcome()
-      if (confirmed instanceof BalsaError) throw confirmed
-    }
   }
 
   #requireOpen(): void {

@@ -3,7 +3,6 @@ import { BalsaError } from '@balsa/util/internal'
 import type { Member } from '../base/types.js'
 import { findIdentity, type StoredIdentity } from '../log/identity-file.js'
 import type { StoreOptions, StoreSurvey } from '../log/survey.js'
-import { labelledKind } from '../member/directory-kind.js'
 import { diagnoseStore } from '../repair/diagnosis.js'
 import { isDamage, nullIfDamaged } from '../repair/files.js'
 import type { GroupList } from './group-list.js'
@@ -33,12 +32,6 @@ export interface SurveyedHost {
   readonly list: { readonly state: GroupList; readonly survey: StoreSurvey } | null
   readonly copies: readonly Copy[]
   readonly damaged: readonly Damage[]
-}
-
-export async function isHostDirectory(files: HostFiles): Promise<boolean> {
-  const identity = await findIdentity(files.fileSystem, files.directory, files.crc32).catch(nullIfDamaged)
-  const kind = identity && (await labelledKind(files, identity))
-  return kind === null ? (await findMembers(files)).length > 0 : kind === 'host'
 }
 
 /** Throws IO_ERROR or NEWER_VERSION. */

@@ -6,6 +6,7 @@ import { NOTHING, type Observation } from './group-events.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, resizedIn, type Succession } from './group-list.js'
 import type { LocalMember } from './local-member.js'
 import { NO_MAJORITY_HINT } from './majority-log.js'
+import { pathsOf } from './member-files.js'
 import type { HostPorts, OpenedMember } from './ports.js'
 import type { Reconciler } from './reconciler.js'
 
@@ -32,8 +33,24 @@ export interface GroupInfo {
   readonly error: BalsaError | null
 }
 
+/** One member, as its own host sees it. */
+export interface MemberView extends Pick<GroupInfo, 'error'> {
+  readonly state: Exclude<GroupInfo['state'], 'elsewhere'>
+  /** Null unless it runs. */
+  readonly replica: Replica | null
+  /** Holds the member's log and its state machine's files. */
+  readonly directory: string
+}
+
 export const quoted = (name: string): string => `the group ${JSON.stringify(name)}`
 export const whereIs = (group: ListedGroup): string => `It lives on ${hostsOf(group).join(', ')}.`
+
+function missingMajority(local: LocalMember<OpenedMember> | undefined): BalsaError | null {
+  const missing = local?.missingHosts ?? []
+  if (local === undefined || missing.length === 0) return null
+  const message = `${quoted(local.group)} has no majority: its members on ${missing.join(', ')} do not run, or cannot be reached`
+  return new BalsaError('NO_LEADER', message, { hint: NO_MAJORITY_HINT })
+}
 
 export class LocalGroups<Opened extends OpenedMember> {
   readonly #ports: HostPorts<Opened>
@@ -61,9 +78,7 @@ export class LocalGroups<Opened extends OpenedMember> {
   describe(group: ListedGroup): GroupInfo {
     const local = this.localOf(group)
     const { state, error } = this.#stateOf(group)
-    const missing = local?.missingHosts ?? []
-    const message = `${quoted(group.name)} has no majority: its members on ${missing.join(', ')} do not run, or cannot be reached`
-    const noMajority = missing.length === 0 ? null : new BalsaError('NO_LEADER', message, { hint: NO_MAJORITY_HINT })
+    const noMajority = missingMajority(local)
     const leaderId = local?.state === 'running' ? local.replica?.leaderId : null
     const hostsWith = (ids: readonly MemberId[] = []): string[] =>
       group.votes.flat().flatMap(({ id, host }) => (ids.includes(id) ? host : []))
@@ -77,6 +92,17 @@ export class LocalGroups<Opened extends OpenedMember> {
       leader: group.votes.flat().find(({ id }) => id === leaderId)?.host ?? null,
       error: error ?? this.#errorBeforeMove(group) ?? noMajority,
     }
+  }
+
+  viewOf(id: MemberId): MemberView {
+    const local = this.#reconciler.members.get(id)
+    const replica = local?.state === 'running' && local.replica?.status().state === 'running' ? local.replica : null
+    const { state, error } = this.#stateOfMember(id)
+    const noMajority = missingMajority(local)
+    const directory = pathsOf(this.#ports, id).root
+    if (noMajority !== null) return { state: 'no-majority', error: noMajority, replica, directory }
+    // A member that repairs itself has no replica for a while.
+    return { state: state === 'running' && replica === null ? 'opening' : state, error, replica, directory }
   }
 
   observe(name: string): Observation {
@@ -128,10 +154,13 @@ export class LocalGroups<Opened extends OpenedMember> {
 
   #stateOf(group: ListedGroup): Pick<GroupInfo, 'state' | 'error'> {
     const [own] = this.ownIn(group)
-    if (own === undefined) return { state: 'elsewhere', error: null }
-    const local = this.#reconciler.members.get(own.id)
+    return own === undefined ? { state: 'elsewhere', error: null } : this.#stateOfMember(own.id)
+  }
+
+  #stateOfMember(id: MemberId): Pick<MemberView, 'state' | 'error'> {
+    const local = this.#reconciler.members.get(id)
     if (local?.isLost === true && this.#ports.replaceLostDisk) return { state: 'opening', error: null }
-    const error = (local === undefined ? this.#reconciler.obstacles.get(own.id) : local.error) ?? null
+    const error = (local === undefined ? this.#reconciler.obstacles.get(id) : local.error) ?? null
     if (error !== null) return { state: 'failed', error }
     if (local?.state === 'stopped') return { state: 'closed', error }
     return { state: local?.state === 'running' && local.hasState ? 'running' : 'opening', error }

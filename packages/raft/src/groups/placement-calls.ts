@@ -99,7 +99,7 @@ export class PlacementCalls<Opened extends OpenedMember> {
         hint: `Mend the cause, add a host or resize those groups, and drain ${host} again. It takes no new groups until you call undrain.`,
       })
     }
-    await this.#untilEnded(outcome, limit, late)
+    await this.untilEnded(outcome, limit, late)
     await this.#waits.untilGone({ retired: [...list.retired.values()].filter((member) => member.host === host) }, limit, late())
   }
 
@@ -126,7 +126,7 @@ export class PlacementCalls<Opened extends OpenedMember> {
       if (typeof problem !== 'string') return problem === null || undefined
       return new BalsaError('ABORTED', `the rebalance has left out a host: ${problem}`, { hint: 'Mend the cause, and rebalance again.' })
     }
-    await this.#untilEnded(outcome, limit, late)
+    await this.untilEnded(outcome, limit, late)
   }
 
   /** Resolves when the group has this many voters. Repeating the call only waits. The caller has caught up with the list. */
@@ -157,7 +157,7 @@ export class PlacementCalls<Opened extends OpenedMember> {
         hint: `The log of ${failure.host} has the details. Mend the cause, and resize the group again.`,
       })
     }
-    await this.#untilEnded(outcome, limit, () => late)
+    await this.untilEnded(outcome, limit, () => late)
     await this.#waits.untilGone({ retired: group.votes.flat() }, limit, late)
   }
 
@@ -210,7 +210,8 @@ export class PlacementCalls<Opened extends OpenedMember> {
     await this.#waits.until(isOver, limit, () => new BalsaError('DEADLINE', 'the hosts have not declared their zones yet'))
   }
 
-  async #untilEnded(outcome: () => true | BalsaError | undefined, limit: Limit, late: () => BalsaError): Promise<void> {
+  /** Waits until `outcome` returns true or an error, and a current list confirms it. */
+  async untilEnded(outcome: () => true | BalsaError | undefined, limit: Limit, late: () => BalsaError): Promise<void> {
     for (let confirmed: ReturnType<typeof outcome>; confirmed !== true; confirmed = outcome()) {
       if (confirmed !== undefined) throw confirmed
       await this.#waits.until(outcome, limit, late)

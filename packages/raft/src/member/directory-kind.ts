@@ -68,10 +68,6 @@ async function readLabel({ fileSystem, directory, crc32 }: StoreOptions, { incar
   return label.incarnation === incarnation ? label : null
 }
 
-/** The kind that the directory's label states, or null. */
-export const labelledKind = async (store: StoreOptions, stored: StoredIdentity): Promise<string | null> =>
-  (await readLabel(store, stored))?.kind ?? null
-
 /** Whether the directory was last opened without a peer port. Needs no lock. */
 export async function isSingleNodeDirectory(store: StoreOptions): Promise<boolean> {
   const stored = await findIdentity(store.fileSystem, store.directory, store.crc32)
