@@ -1,13 +1,15 @@
 /** Tests upgrading three `Host`s from the previous release, one at a time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { execute } from '../compat/checks.mjs'
 import { appDirectory } from '../process/apps.mjs'
 import { PREVIOUS, releasedBuild } from './released-build.mjs'
 
 const IDS = ['a', 'b', 'c']
 const OLD = pathToFileURL(releasedBuild().index).href
 const NEW = 'balsa'
+const BALSACTL = fileURLToPath(import.meta.resolve('../../packages/balsa/bin/balsactl.js'))
 
 /** Keeps sending counted commands to the group `load`, and makes the call on each line of its input. */
 const PROGRAM = `
@@ -66,8 +68,14 @@ test(`hosts of ${PREVIOUS} upgrade under load, and create, move and delete group
     for (const { output } of site.apps) assert.doesNotMatch(output(), /miscounted/)
   }
 
+  const env = { BALSA_SECRET: 's'.repeat(32), BALSA_ENDPOINTS: Object.values(site.members).reverse().join() }
+  const listHosts = () => execute(process.execPath, [BALSACTL, 'host', 'list', '-o', 'json', '--timeout', '30s'], { env })
+
   assert.equal(await ask('a', 'create', 'load', IDS), null)
   await check('a')
+  const refused = await listHosts()
+  assert.equal(refused.code, 1)
+  assert.match(refused.err, /runs a release before 0\.12\.0/)
   for (const id of IDS) {
     // Host b is killed, so that it replays its logs.
     if (id !== 'b') assert.equal(await ask(id, 'close'), null)
@@ -75,5 +83,10 @@ test(`hosts of ${PREVIOUS} upgrade under load, and create, move and delete group
     await appOf(id).exited
     running.set(id, start(id, NEW))
     await check(id)
+    const states = JSON.parse((await listHosts()).out).map(({ name, state }: Record<string, string>) => ({ name, state }))
+    assert.deepEqual(
+      states,
+      IDS.map((name) => ({ name, state: name <= id ? 'up' : 'too-old' })),
+    )
   }
 })

@@ -94,7 +94,8 @@ async function saveAll(plan: Plan, groups: readonly GroupReport[], io: Io, show:
 /** Tries the members that run, the most advanced first. */
 async function save(plan: Plan, group: GroupReport, onProgress: (bytes: number) => void): Promise<BackupInfo & { readonly host: string }> {
   const { cluster, report, stale, timeoutMs, signal } = plan
-  const running = group.members.filter(({ state }) => state === 'running' || state === 'no-majority')
+  // A stalled member may never reach a point between two batches. Only the wait for the leader has a time limit.
+  const running = group.members.filter(({ state }) => state === 'running' || state === 'no-majority' || (state === 'stalled' && !stale))
   const names = new Set(running.sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0)).map(({ host }) => host))
   const failures: string[] = []
   for (const host of [...names].flatMap((name) => report.hosts.filter((each) => each.name === name))) {

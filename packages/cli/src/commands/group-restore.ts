@@ -6,7 +6,7 @@ import { BalsaError } from '@balsa/raft'
 import { backupName } from '../hosts/backup-name.js'
 import { type ChangeFlags, change } from '../hosts/change.js'
 import { callHost } from '../hosts/host-call.js'
-import { quotedName } from '../hosts/report-text.js'
+import { NO_MAJORITY, quotedName } from '../hosts/report-text.js'
 import type { ExitCode, Io } from '../io.js'
 import { UsageError } from '../text.js'
 
@@ -28,6 +28,8 @@ export async function restore(name: string, given: string, flags: RestoreFlags, 
     async run(cluster, timeoutMs) {
       const { chunks, ...header } = await readGroupBackup(file).catch(asUsageError)
       const report = await cluster.report()
+      // An outdated list may lack the group that this would replace.
+      if (!report.isCurrent) throw new BalsaError('DEADLINE', NO_MAJORITY)
       const former = report.groups.find((group) => group.name === name)
       if (former !== undefined) requireConsent(name, header.group, flags)
       const connection = await cluster.connectToOneOf(candidatesOf(report, hosts ?? former?.hosts), `a host for ${quotedName(name)}`)

@@ -80,8 +80,8 @@ it('brings back every group that has a copy on any survivor, at its former size,
   for (const id of 'cde') await rm(join(root, id), { recursive: true })
 
   const said = await recover('a', 'b')
-  expect(said).toContain('Restore these groups from backups: "gone".')
-  expect(said).toContain(`addHost("c", "${hosts['c']}")`)
+  expect(said).toContain('Restore these groups with balsactl group restore: "gone".')
+  expect(said).toContain(`balsactl host add c ${hosts['c']}`)
   await Promise.all(['a', 'b'].map(start))
   expect((await on('a').list()).map(({ name }) => name)).toEqual(['everywhere', 'majority', 'only-on-b'])
   expect({

@@ -4,6 +4,7 @@ import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/host/internal'
 import { type HostFiles, type HostRecovery, isHostDirectory, planHostRecovery, recoverHosts, surveyHost } from '@balsa/raft/internal'
 import { formatId } from '@balsa/server'
 import { escapeControl } from '@balsa/server/internal'
+import { shellWord } from '@balsa/util/internal'
 import { EXIT, type ExitCode, type Io } from '../io.js'
 import { commonOptions } from '../options.js'
 import { json, table } from '../output.js'
@@ -15,6 +16,7 @@ import type { RecoverFlags } from './recover-flags.js'
 const fileSystem = new NodeFileSystem()
 const filesOf = (directory: string): HostFiles => ({ fileSystem, directory, crc32, listFolders: (path) => fileSystem.list(path) })
 const quote = (text: string): string => escapeControl(JSON.stringify(text))
+const word = (text: string): string => shellWord(escapeControl(text))
 
 /** Throws UsageError if only some of the directories are those of hosts. */
 export async function areHosts(directories: readonly string[]): Promise<boolean> {
@@ -66,14 +68,14 @@ function explain(plan: HostRecovery): string {
 }
 
 function done(plan: HostRecovery, clusterId: number): string {
-  const calls = plan.lostHosts.map(({ name, address }) => `       addHost(${quote(name)}, ${quote(address)})\n`).join('')
+  const calls = plan.lostHosts.map(({ name, address }) => `       balsactl host add ${word(name)} ${word(address)}\n`).join('')
   const unused = plan.groups.flatMap((group) => group.unused).map(({ root }) => `       ${escapeControl(root)}\n`)
   const steps = [
     'Put each directory back on its host, and start those hosts with their usual options.\n',
     calls &&
       'Start the lost hosts with empty directories, and add them. Each group then copies itself there:\n' +
         `${calls}     For a host that will not return, move its groups to another.\n`,
-    plan.lostGroups.length > 0 && `Restore these groups from backups: ${plan.lostGroups.map(quote).join(', ')}.\n`,
+    plan.lostGroups.length > 0 && `Restore these groups with balsactl group restore: ${plan.lostGroups.map(quote).join(', ')}.\n`,
     unused.length > 0 && `Once the groups serve, delete these older copies:\n${unused.join('')}`,
   ].filter(Boolean)
   const numbered = steps.map((step, at) => `  ${at + 1}. ${step}`).join('')

@@ -86,6 +86,6 @@ function newCopy({ listed }: Expected): string {
   const { group, host } = listed ?? { group: 'GROUP', host: 'HOST' }
   return (
     'Start the host while the others are running. If the group has no healthy majority, restore its backup. ' +
-    `Otherwise, if balsactl group list shows this member as failed, run ${groupCommand('move', group, '--from', host, '--to', host)}`
+    `Otherwise, if balsactl group list shows this member as failed, run ${groupCommand('move', group, ['--from', host, '--to', host])}`
   )
 }

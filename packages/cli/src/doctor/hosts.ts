@@ -60,8 +60,8 @@ function adviceFor({ name, state }: GroupReport, failed: MemberReport | undefine
   if (state === 'changing') return 'Wait until the move or resize has ended.'
   if (state === 'unknown') return 'Upgrade those hosts.'
   if (state === 'unavailable')
-    return `Start or mend its hosts. If most of its copies are lost, restore a backup with ${groupCommand('restore', name, 'FILE', '--replace')}`
+    return `Start or mend its hosts. If most of its copies are lost, restore a backup with ${groupCommand('restore', name, ['--replace'], ['FILE'])}`
   if (failed === undefined) return `Start the hosts that are down, and read the logs of the others. See ${groupCommand('show', name)}`
-  const move = groupCommand('move', name, '--from', failed.host, '--to', failed.host)
+  const move = groupCommand('move', name, ['--from', failed.host, '--to', failed.host])
   return `If the program has failed, mend it and restart ${failed.host}. If its files are damaged or lost, get a new copy with ${move}`
 }

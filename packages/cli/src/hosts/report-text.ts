@@ -21,10 +21,10 @@ export const sizeCell = (bytes: number | null, format: OutputFormat): string =>
 export const quotedName = (name: string): string => escapeControl(JSON.stringify(name))
 
 /** A command for a shell. A name with control characters cannot be shown as it is, so a placeholder stands for it. */
-export function groupCommand(verb: string, name: string, ...options: readonly string[]): string {
+export function groupCommand(verb: string, name: string, options: readonly string[] = [], operands: readonly string[] = []): string {
   const word = escapeControl(name) === name ? shellWord(name) : 'GROUP'
-  const rest = options.map(shellWord)
-  return ['balsactl group', verb, ...(name.startsWith('-') ? [...rest, '--', word] : [word, ...rest])].join(' ')
+  const [flags, words] = [options.map(shellWord), [word, ...operands.map(shellWord)]]
+  return ['balsactl group', verb, ...(name.startsWith('-') ? [...flags, '--', ...words] : [...words, ...flags])].join(' ')
 }
 
 /** What is unusual about a member, or null. */

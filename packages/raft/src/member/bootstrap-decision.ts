@@ -266,10 +266,14 @@ function asUnlisted(plan: StartPlan, peer: Running): Decision {
   }
   const reason = `${cluster} has no member ${name} yet, only ${listed}`
   const values = `('${name}', '${addresses[0]}')`
-  const step = plan.kind === 'host' ? `call addHost${values} there` : `call addMember${values} there, or run balsactl member add`
+  const step =
+    plan.kind === 'host'
+      ? `call addHost${values} there, or run balsactl host add`
+      : `call addMember${values} there, or run balsactl member add`
   const waiting = `${reason}; unless it is growing from a single node, ${step}`
   if (joins) return { outcome: { ...initial, clusterId, members: [] }, afterMs: aloneAfterMs, reason: waiting }
-  const hint = 'Add this member to that cluster first (addMember, or balsactl member add), or correct the member list.'
+  const calls = plan.kind === 'host' ? 'addHost, or balsactl host add' : 'addMember, or balsactl member add'
+  const hint = `Add this member to that cluster first (${calls}), or correct the member list.`
   const outcome = clusterId === initial.clusterId ? removed({ ...plan, id: initial.memberId }) : new BalsaError('CONFIG', reason, { hint })
   return { outcome, afterMs: Math.max(SETTLE_MS, aloneAfterMs), reason: waiting }
 }

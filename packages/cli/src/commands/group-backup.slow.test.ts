@@ -1,0 +1,105 @@
+import { readdirSync, readFileSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it, vi } from 'vitest'
+import { backupName } from '../hosts/backup-name.js'
+import { callHost } from '../hosts/host-call.js'
+import { HostDialer } from '../hosts/host-dialer.js'
+import { localHosts } from '../hosts/local-hosts.test-support.js'
+
+const PATIENCE = { timeout: 60_000, interval: 50 }
+const MIB = 1024 * 1024
+const NAMES = ['acme', 'ACME', '../up', 'con', '-rf', '€'.repeat(256)]
+
+it('gives every group a file name of its own that any file system takes', () => {
+  const files = NAMES.map(backupName)
+  expect(files[0]).toBe('acme.backup')
+  expect(new Set(files).size).toBe(NAMES.length)
+  for (const file of files.slice(1)) expect(file).toMatch(/^[a-z0-9][a-z0-9-]{0,47}\+[0-9a-f]{32}\.backup$/)
+})
+
+it('saves all groups from their own hosts, and restores one only with consent', async () => {
+  const { root, on, count, balsactl, faults } = await localHosts(['a', 'b', 'c'])
+  const directory = join(root, 'saved')
+  for (const name of NAMES) await on('a').create(name, { hosts: ['b', 'c'] })
+  await count('../up')
+  faults.padding = async function* () {
+    yield Buffer.alloc(2 * MIB)
+  }
+  expect(await balsactl('group', 'backup', directory)).toMatchObject({ code: 0, err: expect.stringContaining('[6/6]') })
+  expect(new Set(readdirSync(directory))).toEqual(new Set(NAMES.map(backupName)))
+  await count('../up')
+
+  const restore = (...args: string[]) => balsactl('group', 'restore', ...args)
+  expect(await restore('../up', directory)).toMatchObject({ code: 1, err: expect.stringContaining('--replace') })
+  const acme = join(directory, 'acme.backup')
+  expect(await restore('../up', acme, '--replace')).toMatchObject({ code: 2, err: expect.stringContaining('--from') })
+  truncateSync(acme, MIB)
+  expect(await restore('acme', acme, '--replace')).toMatchObject({ code: 2, err: expect.stringContaining('not a complete snapshot') })
+  expect(await restore('copy', directory, '--from', '../up', '--hosts', 'a,a')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('each once'),
+  })
+  expect(await count('../up')).toBe(3)
+
+  const restored: number[] = []
+  faults.onRestore = (bytes) => restored.push(bytes)
+  expect(await restore('../up', directory, '--replace')).toMatchObject({ code: 0 })
+  expect(restored[0]).toBe('1 '.length + 2 * MIB)
+  expect(await count('../up')).toBe(2)
+  expect(await restore('copy', directory, '--from', '../up', '--hosts', 'c')).toMatchObject({ code: 0 })
+  expect(await count('copy')).toBe(2)
+})
+
+it('keeps the earlier file, and leaves no other, if a snapshot fails or its host stops midway', async () => {
+  const { root, on, balsactl, faults } = await localHosts(['a'])
+  const directory = join(root, 'saved')
+  const files = () => Object.fromEntries(readdirSync(directory).map((name) => [name, readFileSync(join(directory, name))]))
+  await on('a').create('acme')
+  await balsactl('group', 'backup', directory)
+  const before = files()
+  expect(Object.keys(before)).toEqual(['acme.backup'])
+  faults.padding = async function* () {
+    yield Buffer.alloc(MIB)
+    throw new Error('no more pages')
+  }
+  expect(await balsactl('group', 'backup', directory)).toMatchObject({ code: 1, err: expect.stringContaining('no more pages') })
+  expect(files()).toEqual(before)
+
+  // This snapshot has no end, so the host can only be streaming it.
+  faults.padding = async function* () {
+    for (let chunks = 0; ; chunks++) {
+      if (chunks === 16) void on('a').close()
+      yield Buffer.alloc(MIB)
+    }
+  }
+  expect(await balsactl('group', 'backup', directory)).toMatchObject({ code: 1, err: expect.stringContaining('was lost') })
+  expect(files()).toEqual(before)
+  expect(await on('a').closed).toBeNull()
+})
+
+it('keeps the group, and no staged files, if an upload ends early', async () => {
+  const { root, addresses, on, count } = await localHosts(['a'], { insecure: true })
+  await on('a').create('acme')
+  await count('acme')
+  const folders = () => readdirSync(join(root, 'a', 'groups'))
+  const before = folders()
+  async function* partial(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from('7 ')
+    await vi.waitFor(() => expect(folders()).toHaveLength(2), PATIENCE)
+    throw new Error('the file cannot be read')
+  }
+  const dialer = new HostDialer({
+    endpoints: [],
+    secure: false,
+    tls: {},
+    timeoutMs: 30_000,
+    login: null,
+    output: 'plain',
+    protocol: 'balsa',
+  })
+  const connection = { ...(await dialer.dial(addresses['a'] ?? '')), silenceMs: 30_000 }
+  const call = { type: 'restore', name: 'acme', index: 1, timeMs: 0, timeoutMs: 30_000 } as const
+  await expect(callHost(connection, call, partial())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await vi.waitFor(() => expect(folders()).toEqual(before), PATIENCE)
+  expect(await count('acme')).toBe(2)
+})
