@@ -43,6 +43,7 @@ describe('docs/cli.md', () => {
     'snapshot convert',
     ...['member demote', 'member remove', 'member update', 'transfer-leader'],
     ...['lock', 'elect', 'alarm list', 'alarm disarm', 'snapshot save', 'snapshot status', 'snapshot restore', 'recover', 'check-history'],
+    ...['group list', 'group backup', 'group restore'],
   ])('docs/cli.md documents every option of %s', async (command) => {
     const { out } = await run([...command.split(' '), '--help'])
     expect(text).toContain(`## ${command}\n`)
