@@ -49,6 +49,7 @@ export default {
         'tests/process/sqlite/{dump,machine-checks}.mjs',
         'tests/release/recording/{lmdb-files,record,write}.mjs',
         'tests/release/workloads/{measure,measure-busy,measure-hopeless,measure-steady}.mjs',
+        'tests/process/hosts/tickets.mjs',
         'tests/process/hung-disk-program.mjs',
         'tests/process/takeover-worker.mjs',
         'bench/cost/{quick-run,run}.ts',

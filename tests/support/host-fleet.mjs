@@ -19,6 +19,8 @@ import { HOST, listenOn, pickPort } from './ports.mjs'
 import { packTarball } from './tarball.mjs'
 
 const PATIENCE_MS = 90_000
+/** Most probes start `balsactl`, which would otherwise take the hosts' processor time. */
+const POLL_MS = 400
 const ENV = { BALSA_SECRET: 's'.repeat(32) }
 
 /** Sends each request to the next port that accepts a connection. A request that may have arrived is never sent again. */
@@ -38,11 +40,12 @@ function roundRobin(portsOf) {
     }
     return { status: 503, body: JSON.stringify({ code: 'NO_HOST', outcome: 'not-applied' }) }
   }
-  return createServer(async (incoming, outgoing) => {
+  async function respond(incoming, outgoing) {
     const broken = { status: 502, body: JSON.stringify({ code: 'BAD_GATEWAY', outcome: 'unknown' }) }
     const { status, body } = await relay(incoming).catch(() => broken)
     outgoing.writeHead(status).end(body)
-  })
+  }
+  return createServer((incoming, outgoing) => void respond(incoming, outgoing))
 }
 
 export class HostFleet {
@@ -83,7 +86,7 @@ export class HostFleet {
 
   /** The names of the hosts whose processes run. */
   get running() {
-    return [...this.#running.keys()].sort()
+    return [...this.#running.keys()].sort((a, b) => a.localeCompare(b))
   }
 
   dataDirOf(name) {
@@ -143,7 +146,7 @@ export class HostFleet {
 
   /** Waits until `probe` returns a truthy value. Fails at once if a host crashes. */
   async until(what, probe) {
-    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs && this.#failure === null; await sleep(100)) {
+    for (const endMs = performance.now() + PATIENCE_MS; performance.now() < endMs && this.#failure === null; await sleep(POLL_MS)) {
       const found = await probe()
       if (found) return found
     }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const PAUSE_MS = 200
+const PAUSE_MS = 300
 
 export class Buyers {
   #fleet

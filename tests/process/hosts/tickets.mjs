@@ -49,14 +49,15 @@ const ROUTES = {
   sell: (tenant, body) => host.client(tenant, VERSIONS).propose(body),
   sales: (tenant) => host.client(tenant).read(null),
 }
-const server = createServer(async (request, response) => {
+async function respond(request, response) {
   const [, route, tenant = ''] = request.url.split('/')
   try {
     response.end(JSON.stringify((await ROUTES[route](decodeURIComponent(tenant), await buffer(request))) ?? null))
   } catch (error) {
     response.writeHead(409).end(JSON.stringify({ code: error.code, message: error.message, outcome: error.outcome ?? 'unknown' }))
   }
-}).listen(httpPort, '127.0.0.1')
+}
+const server = createServer((request, response) => void respond(request, response)).listen(httpPort, '127.0.0.1')
 
 process.once('SIGTERM', () => void host.close())
 const error = await host.closed

@@ -1,5 +1,4 @@
 /** Who may operate a host, and what the commands say to everyone else. */
-import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { freePorts, listenOn, pickPort } from 'test-ports'
@@ -74,7 +73,7 @@ describe('the wrong kind of endpoint', () => {
     const { addresses, balsactl } = await localHosts(['a'])
     const [port, server] = [await pickPort(), createServer((socket) => socket.on('error', () => undefined).resume())]
     await listenOn(server, port)
-    onTestFinished(async () => void (await once(server.close(), 'close')))
+    onTestFinished(() => server[Symbol.asyncDispose]())
     const alone = await balsactl('group', 'list', '--endpoints', `127.0.0.1:${port}`, '--timeout', '200ms')
     expect(alone).toMatchObject({ code: 4, err: expect.stringContaining(`127.0.0.1:${port}: no response within 200 ms`) })
     const both = await balsactl('group', 'list', '--endpoints', `127.0.0.1:${port},${addresses['a']}`, '--timeout', '3s')

@@ -18,7 +18,7 @@ interface Change {
   readonly done: string
   /** What is printed instead with `-o json`. */
   readonly result: object
-  run(cluster: HostCluster, timeoutMs: number): Promise<unknown>
+  readonly run: (cluster: HostCluster, timeoutMs: number) => Promise<unknown>
 }
 
 export async function change(flags: ChangeFlags, io: Io, { doing, done, result, run }: Change): Promise<ExitCode> {

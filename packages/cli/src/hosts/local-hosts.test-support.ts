@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { freePorts } from 'test-ports'
-import { onTestFinished } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { Host } from '../../../node/src/host/host.js'
 import type { HostOptions } from '../../../node/src/host/host-types.js'
 import { temporaryDirectory } from '../../../node/src/local-cluster.test-support.js'
@@ -86,14 +86,19 @@ export async function localHosts(names: readonly string[], access: Partial<HostO
     await rm(root, { recursive: true, force: true })
   })
   await Promise.all(hosts.map((host) => host.ready()))
-  const on = (name: string): Host => hosts[names.indexOf(name)] as Host
+  const on = (name: string): Host => hosts[names.indexOf(name)] ?? expect.fail(`there is no host ${name}`)
   const environment = { BALSA_SECRET: SECRET, BALSA_ENDPOINTS: Object.values(addresses).join() }
   return {
     root,
     addresses,
     faults,
     on,
-    count: async (group) => (await (hosts[0] as Host).client(group).propose(Uint8Array.of(1), { deadlineMs: 60_000 })).result,
+    count: async (group) =>
+      (
+        await on(names[0] ?? '')
+          .client(group)
+          .propose(Uint8Array.of(1), { deadlineMs: 60_000 })
+      ).result,
     balsactl: (...args) => run(args, { environment }),
   }
 }

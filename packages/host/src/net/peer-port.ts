@@ -37,7 +37,7 @@ export interface Upgrade {
   readonly protocol: string
   readonly socket: Socket
   /** Whether the caller has authenticated as `host`, by the rule for a peer there. */
-  isFor(host: string): boolean
+  readonly isFor: (host: string) => boolean
 }
 
 const TLS_HANDSHAKE_RECORD = 0x16

@@ -2,7 +2,7 @@
  * How `balsactl` operates a host on its peer port. Both sides speak HTTP/1.1, inside the port's TLS.
  *
  * 1. The caller sends `GET /` with `Upgrade: balsa-host/1`. A browser cannot send that header, and an earlier release responds with 404.
- *    The host responds with 101 and a `Greeting`, with 403 if the caller could not be one of its peers, or with 503 while it starts or stops.
+ *    The host responds with 101 and a `Greeting`, with 403 if the caller could not be its peer, or with 503 while it starts or stops.
  * 2. The caller sends one `POST`, whose path is an `OperatorCall`. The host sends 102 every second until it responds.
  * 3. The response is 200 with the result in JSON, or 409 with a `ReportedError`.
  *
