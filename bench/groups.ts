@@ -7,30 +7,28 @@
  *
  *   --groups N       the number of groups (300)
  *   --busy           run only the comparisons, with 41 turns by default
+ *   --typed          measure a typed program instead: an idle tenant's heap, a busy one beside a lone replicate, and many timers
  *   --only LIST      loads of the busy group, as BYTES:CALLERS
  *   --rounds N       turns for each load and side (11)
  *   --turn-ms N      the length of a turn (350)
  *   --warm-up-ms N   the warm-up for each load and side (2000)
  */
-import { execFileSync, fork } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.ts'
-import { freePorts, HOST } from '../tests/support/ports.mjs'
-import { compare, scratchDirectory, type Side } from './load/rotation.ts'
+import { clusterOf, IDS, type Member, settledLeaders } from './load/group-cluster.ts'
+import { compare, type Side } from './load/rotation.ts'
 import { cpuMsOf } from './load/servers.ts'
+import { measureTenants } from './load/tenant-runs.ts'
 
-const IDS = ['a', 'b', 'c']
 const QUIET_MS = 3000
 const IDLE_MS = 5000
-const SETTLE_LIMIT_MS = 45_000
 const flags = readFlags(import.meta.filename, {
   groups: { type: 'string', default: '300' },
   busy: { type: 'boolean', default: false },
+  typed: { type: 'boolean', default: false },
   only: { type: 'string', default: '256:1,256:64' },
   rounds: { type: 'string' },
   'turn-ms': { type: 'string', default: '350' },
@@ -38,27 +36,8 @@ const flags = readFlags(import.meta.filename, {
 })
 if (!flags.only.split(',').every((load) => /^[1-9]\d{0,5}:[1-9]\d{0,3}$/.test(load))) refuse('--only takes loads such as 256:1,256:64')
 const names = Array.from({ length: wholeNumber('groups', flags.groups, 1) }, (_, at) => `tenant-${at}`)
-const directory = scratchDirectory()
-const secret = randomBytes(32).toString('hex')
-
-/** Returns a function that starts one process of a new cluster. */
-async function clusterOf(kind: 'host' | 'lone', ids = IDS) {
-  const addresses = Object.fromEntries((await freePorts(ids.length)).map((port, at) => [ids[at], `${HOST}:${port}`]))
-  return async (id: string) => {
-    const dataDir = join(directory, `${kind}-${ids.length}-${id}`)
-    const child = fork(join(root, 'bench/load/groups-member.ts'), [JSON.stringify({ kind, addresses, id, dataDir, secret })])
-    process.prependListener('exit', () => child.kill('SIGKILL'))
-    child.on('exit', () => child.killed || process.exit(1))
-    await once(child, 'message')
-    const ask = async <Result = void>(call: string, ...values: unknown[]): Promise<Result> => {
-      child.send([call, ...values])
-      return (await once(child, 'message'))[0].result
-    }
-    return { child, pid: child.pid ?? 0, dataDir, ask }
-  }
-}
-
-type Member = Awaited<ReturnType<Awaited<ReturnType<typeof clusterOf>>>>
+const turns = { ...flags, rounds: flags.rounds ?? (flags.busy ? '41' : '11') }
+if (flags.typed) await measureTenants(names, turns).then(() => process.exit())
 
 const report = (what: string, measured: string, target = '') => console.log(`| ${what} | ${measured} | ${target} |`)
 const since = (startMs: number) => `${((performance.now() - startMs) / 1000).toFixed(1)} s`
@@ -74,15 +53,6 @@ async function reportIdle(when: string, members: readonly Member[]) {
   const cores = members.map(({ pid }, at) => (cpuMsOf(pid) - (before[at] ?? 0)) / IDLE_MS)
   report(`CPU time of each idle host, ${when}`, `${cores.map((share) => share.toFixed(3)).join(', ')} cores`, '0.1')
   report(`Memory of each idle host, ${when}`, `${members.map((member) => residentMibOf(member).toFixed(0)).join(', ')} MiB`, '300 MiB')
-}
-
-/** Waits a limited time until each group has its preferred leader. Returns each host's number of leaders. */
-async function settledLeaders(member: Member) {
-  for (const endMs = performance.now() + SETTLE_LIMIT_MS; ; await sleep(500)) {
-    const groups = await member.ask<{ leader: string | null; hosts: string[] }[]>('list')
-    if (groups.every(({ leader, hosts }) => leader === hosts[0]) || performance.now() > endMs)
-      return IDS.map((id) => groups.filter(({ leader }) => leader === id).length).join(', ')
-  }
 }
 
 const sideOf =
@@ -137,7 +107,6 @@ const sides = new Map([
   ['group', sideOf(hosts)],
   ['lone', lone],
 ])
-const turns = { ...flags, rounds: flags.rounds ?? (flags.busy ? '41' : '11') }
 await compare(sides, [['group', 'lone']], turns)
 
 const startFour = await clusterOf('host', [...IDS, 'd'])

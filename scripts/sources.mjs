@@ -11,6 +11,7 @@ export const sources = [
   'examples/fastify',
   'examples/order-book',
   'examples/sqlite',
+  'examples/tickets',
   'examples/cluster.mjs',
 ].filter((folder) => existsSync(root + folder))
 

@@ -1,22 +1,16 @@
 /** One process of bench/groups.ts: a `Host`, or a lone `Replica` with the same options. It responds to each message with one result. */
 import { createRequire } from 'node:module'
 import { byteCounter } from './byte-counter.ts'
+import { forAll, serveCalls } from './group-cluster.ts'
 import { rateOf } from './rotation.ts'
 
 const { Host, Replica } = createRequire(import.meta.url)('balsa')
-const CREATORS = 30
 const { kind, addresses, ...given } = JSON.parse(process.argv[2] ?? '')
 const options = { ...given, stateMachine: byteCounter, exactlyOnce: true }
 const opened = await (kind === 'host' ? Host.open({ ...options, hosts: addresses }) : Replica.open({ ...options, members: addresses }))
 
-const calls = {
-  async create(names: string[]) {
-    const queue = names.values()
-    const createAll = async () => {
-      for (const name of queue) await opened.create(name)
-    }
-    await Promise.all(Array.from({ length: CREATORS }, createAll))
-  },
+serveCalls({
+  create: (names: string[]) => forAll(names, (name) => opened.create(name)),
   async open(names: string[]) {
     await Promise.all(names.map((name) => opened.group(name)))
   },
@@ -40,11 +34,4 @@ const calls = {
     const command = new Uint8Array(bytes)
     return replica.role === 'leader' ? rateOf(() => replica.propose(command), callers, ms) : 0
   },
-}
-
-process.on('message', ([call, ...values]: [keyof typeof calls, ...unknown[]]) => {
-  const run = calls[call] as (...values: unknown[]) => Promise<unknown>
-  void run(...values).then((result) => process.send?.({ result }))
 })
-process.on('disconnect', () => process.exit())
-process.send?.({})

@@ -6,7 +6,7 @@ import { seedOf } from './seeds.mjs'
 import { document } from './table.mjs'
 
 const sources = new URL('../../packages/sim/src/', import.meta.url)
-const DEPLOY_RUN = '../../replicate/src/simulation/deploy-run.ts'
+const DEPLOY_RUN = ['deploy-run', 'timer-load'].map((name) => `../../replicate/src/simulation/${name}.ts`)
 /** Matches a check's name in the simulator's source: an observer's name, or an argument of a call that reports a violation. */
 const CHECK_NAME =
   /(?:\bname = |(?:violate|Violation|#commits|#require|#succeeds)\(\s*(?:[\w.#]+,\s*)?)'([a-z]+(?:-[a-z]+)+|linearizability)'/g
@@ -15,7 +15,7 @@ function implementedChecks(): string[] {
   const files = readdirSync(sources, { recursive: true, encoding: 'utf8' }).filter((file) =>
     /^(?!lab|test-cluster|checker)[^.]+\.ts$/.test(file),
   )
-  const names = [...files, DEPLOY_RUN].flatMap((file) =>
+  const names = [...files, ...DEPLOY_RUN].flatMap((file) =>
     [...readFileSync(new URL(file, sources), 'utf8').matchAll(CHECK_NAME)].map(([, name = '']) => name),
   )
   return [...new Set(names)].sort()

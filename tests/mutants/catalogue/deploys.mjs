@@ -60,4 +60,34 @@ export const deploys = [
     patches: [['replicate/field-guard', '!dependsOn(used, ran, machine, call, draft)', 'true']],
     tests: FIELD_RULES,
   },
+  {
+    key: 'Y10',
+    title: 'a snapshot and a backup lack the pending timers',
+    patches: [['replicate/command-machine', 'timers: this.timers.stored', 'timers: new Map()']],
+    swarm: ['deploy'],
+  },
+  {
+    key: 'Y11',
+    title: 'a batch of timers includes those that are due soon',
+    patches: [['replicate/timers/timer-run', 'dueBy(nowMs, MAX_TIMERS)', 'dueBy(nowMs + 1000, MAX_TIMERS)']],
+    swarm: ['deploy'],
+  },
+  {
+    key: 'Y12',
+    title: 'a request id is not looked up among the earlier calls of its batch',
+    patches: [['replicate/batch', 'this.#requests?.get(id) ?? ', '']],
+    swarm: ['deploy'],
+  },
+  {
+    key: 'Y13',
+    title: 'a snapshot and a backup lack the request ids',
+    patches: [['replicate/command-machine', 'requests: this.requests.stored', 'requests: undefined']],
+    swarm: ['deploy'],
+  },
+  {
+    key: 'Y14',
+    title: 'a timer that has run stays pending',
+    patches: [['replicate/timers/timer-run', '[[queued.key, null], ...(changes.timers ?? [])]', '[...(changes.timers ?? [])]']],
+    swarm: ['deploy'],
+  },
 ]

@@ -11,7 +11,7 @@ export type MachineOption = 'stateMachine' | 'exactlyOnce' | 'forwarding' | 'div
 /** Options of `Host.open` for a program that runs once for each tenant. */
 export interface ProgramHostOptions<State, Defined, Named = unknown>
   extends Omit<HostOptions, MachineOption | 'maxClusterVersion'>,
-    DeadlineOptions,
+    Pick<DeadlineOptions, 'deadlineMs'>,
     Definition<State, Defined, Named> {}
 
 /**

@@ -1,14 +1,13 @@
 import { boundLogger, outsideContext } from '@balsa/host/internal'
 import { configError, HOST_OPTIONS, type Host as MachineHost, type HostOptions, isObject, openMachineHost } from '@balsa/node/internal'
 import { checkOptions, type OptionKinds } from '@balsa/util/internal'
-import { DEADLINE_OPTIONS } from '../defaults.js'
 import { type Commands, DEFINITION_OPTIONS } from '../program.js'
 import type { ProgramHost, ProgramHostOptions } from './host-types.js'
 
 type AnyProgramOptions = ProgramHostOptions<object, Commands<never>>
 
 const { stateMachine: _, exactlyOnce: _once, forwarding: _forward, divergenceCheckMs: _check, busyPolling: _poll, ...SHARED } = HOST_OPTIONS
-const OPTIONS: OptionKinds<AnyProgramOptions> = { ...SHARED, ...DEFINITION_OPTIONS, ...DEADLINE_OPTIONS }
+const OPTIONS: OptionKinds<AnyProgramOptions> = { ...SHARED, ...DEFINITION_OPTIONS, deadlineMs: 'number' }
 
 /**
  * Starts a host that runs a program once for each tenant, and begins to open the tenants that it had. Resolves when it runs, or with `join`

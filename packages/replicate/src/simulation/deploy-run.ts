@@ -1,6 +1,7 @@
 /**
  * The simulator's `deploy` profile. It runs `replicate` under load through rolling deploys, rollbacks, partitions, crashes, hanging
- * commands and a restore from a backup. It lives here because the simulator's package cannot import this one. It is not bundled.
+ * commands and a restore from a backup, with timers and request ids (timer-load.ts). It lives here because the simulator's package cannot
+ * import this one. It is not bundled.
  */
 import { BalsaError, SeededRandom } from '@balsa/raft'
 import { messageOf } from '@balsa/util/internal'
@@ -8,10 +9,11 @@ import { type SeedReport, traceOf, Violation } from '@balsa/sim/internal'
 import type { Commands, Definition } from '../program.js'
 import { collect } from '../state/slices.js'
 import { type Simulation, simulate } from './simulate.js'
+import { emptyTimerState, timerCommands, TimerLoad, type TimerState } from './timer-load.js'
 import { MISSING_FIELDS_EVENT } from '../migrator.js'
 
 /** Each call records its caller's release, the release that ran it, and `needed`: the oldest release compatible with the state. */
-type State = { calls: [id: number, caller: number, runner: number, needed: number][]; needed: number } & Record<string, unknown>
+type State = { calls: [id: number, caller: number, runner: number, needed: number][] } & TimerState & Record<string, unknown>
 
 const LAST_RELEASE = 5
 const CALLS_PER_STEP = 8
@@ -31,9 +33,15 @@ function programOf(release: number, hang: () => void): Definition<State, Command
   }
   return {
     version: release,
-    initial: { calls: [], needed: 0, deleted: true, ...Object.fromEntries(all.map((each) => [`field${each}`, each])) },
+    initial: {
+      ...emptyTimerState(),
+      calls: [],
+      needed: 0,
+      deleted: true,
+      ...Object.fromEntries(all.map((each) => [`field${each}`, each])),
+    },
     migrations: Object.fromEntries(all.map((each) => [`migration${each}`, migrationOf(each)])),
-    commands: { record, hang, drop: (state) => delete state['deleted'] },
+    commands: { ...timerCommands(release), record, hang, drop: (state) => delete state['deleted'] },
   }
 }
 
@@ -55,6 +63,7 @@ class DeployRun {
   readonly #shown = new Map<number, number>()
   /** The member that made each call. */
   readonly #callers = new Map<number, number>()
+  readonly #timerLoad: TimerLoad<State>
   #simulation!: Simulation<State>
   #nextId = 0
 
@@ -64,6 +73,7 @@ class DeployRun {
     this.#random = new SeededRandom(seed)
     this.#refuses = new SeededRandom(seed).fork().bool()
     this.size = this.#random.pick([3, 3, 5])
+    this.#timerLoad = new TimerLoad(new SeededRandom(seed).fork().fork(), (mark) => this.#hit(mark))
   }
 
   async play(): Promise<void> {
@@ -78,6 +88,7 @@ class DeployRun {
       if (release === restoredAfter) await this.#open(await this.#salvage())
       if (this.violation !== null) throw this.violation
     }
+    await this.#timerLoad.finish(this.#simulation)
     this.#checkStates(await this.#simulation.states())
   }
 
@@ -139,7 +150,10 @@ class DeployRun {
     const { cluster, instance } = this.#simulation
     const random = this.#random
     const partitionAt = random.bool(0.2) ? random.int(CALLS_PER_STEP) : -1
-    const calls = []
+    const requests = this.#timerLoad.step(this.#simulation)
+    // A failure is thrown at the end of this step.
+    requests.catch(() => undefined)
+    const calls = [requests]
     for (let at = 0; at < CALLS_PER_STEP; at++) {
       const [member, id] = [random.pick(cluster.members), ++this.#nextId]
       this.#callers.set(id, member)
@@ -165,6 +179,7 @@ class DeployRun {
     if (partitionAt >= 0) await cluster.advance(random.int(2000))
     cluster.heal()
     await this.#settle(Promise.all(calls))
+    this.#timerLoad.check(instance(await cluster.leader()).machine.data.state as State)
   }
 
   /** Whether another member has a migration that this one lacks, and that is not compatible. */
@@ -232,7 +247,7 @@ class DeployRun {
   #checkStates(states: readonly State[]): void {
     if (this.violation !== null) throw this.violation
     const [state, ...others] = states
-    const { calls = [], ...fields } = state ?? {}
+    const { calls = [], pending: _pending, requests: _requests, rings: _rings, ...fields } = state ?? {}
     if (others.some((other) => JSON.stringify(other) !== JSON.stringify(state)))
       throw new Violation('state-machine-safety', 'the members end with different states')
     const lastIds = new Map<number | undefined, number>()
