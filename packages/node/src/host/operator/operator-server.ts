@@ -2,7 +2,7 @@
  * Serves a host's operator (protocol.ts). A caller gets in only if the port would accept it as a peer: with the secret, with a certificate
  * for the address of a current host, or because the host has `insecure`. A peer can already read and destroy every group.
  */
-import { createServer, type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { parseAddress, type Upgrade } from '@balsa/host/internal'
 import { BalsaError, type Replica } from '@balsa/raft'
@@ -25,8 +25,8 @@ interface Operated {
   readonly listReplica: Pick<Replica, 'status'>
 }
 
-function refuse(socket: Socket, status: number): void {
-  socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`)
+function refuse(socket: Socket, status: string): void {
+  socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`)
   socket.destroySoon()
 }
 
@@ -63,13 +63,13 @@ export class OperatorServer {
   }
 
   readonly accept = ({ protocol, socket, isFor }: Upgrade): void => {
-    if (protocol !== OPERATOR_PROTOCOL) return refuse(socket, 400)
+    if (protocol !== OPERATOR_PROTOCOL) return refuse(socket, '400 Bad Request')
     const hosts = this.#operated?.listReplica.status().configuration.members ?? []
-    if (this.#operated === null || hosts.length === 0) return refuse(socket, 503)
-    if (!hosts.some(({ address }) => isFor(parseAddress(address).host))) return refuse(socket, 403)
+    if (this.#operated === null || hosts.length === 0) return refuse(socket, '503 Service Unavailable')
+    if (!hosts.some(({ address }) => isFor(parseAddress(address).host))) return refuse(socket, '403 Forbidden')
     const greeting: Greeting = { name: this.#operated.name, clusterId: this.#operated.clusterId() }
     const headers = `Connection: Upgrade\r\nUpgrade: ${OPERATOR_PROTOCOL}\r\n${GREETING_HEADER}: ${percentJson(greeting)}`
-    socket.write(`HTTP/1.1 101 ${STATUS_CODES[101]}\r\n${headers}\r\n\r\n`)
+    socket.write(`HTTP/1.1 101 Switching Protocols\r\n${headers}\r\n\r\n`)
     this.#http.emit('connection', socket.setTimeout(IDLE_MS))
   }
 
