@@ -5,13 +5,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { HostFleet } from '../support/host-fleet.mjs'
 import { Buyers } from './hosts/buyers.mjs'
+import { loseThreeHosts, namesOf } from './hosts/lose-hosts.mjs'
 
 const PROGRAM = 'tickets.mjs'
 const TENANTS = ['acme', 'bolt', 'crux', 'dune', 'echo', '../Ünïon & Co']
 const RESTORED = TENANTS.at(-1)
 const NEXT = { version: 2 }
 
-const namesOf = (items) => items.map(({ name }) => name).sort()
 const hostNamed = async (fleet, name) => (await fleet.json('host', 'list')).find((host) => host.name === name)
 
 /** What an operator does or suffers while the clients write, in this order. */
@@ -75,34 +75,6 @@ const STEPS = {
   },
 }
 
-/** Recovery keeps only what the survivors hold, and a backup only what came before it. So the clients have stopped, and no member lags. */
-async function loseThreeHosts(fleet) {
-  await fleet.until('no lag', async () => (await fleet.json('group', 'list')).every(({ lag }) => lag === 0))
-  await fleet.json('group', 'backup', 'tuesday')
-  const groups = await fleet.json('group', 'list')
-  const lost = groups[0].hosts
-  const survivors = fleet.running.filter((name) => !lost.includes(name))
-  await fleet.stop('SIGKILL', ...lost)
-  for (const name of lost) rmSync(fleet.dataDirOf(name), { recursive: true })
-  const doctor = await fleet.balsactl('doctor')
-  assert.equal(doctor.code, 1)
-  assert.match(doctor.out, /no majority.*\n.*balsactl recover/)
-
-  await fleet.stop('SIGTERM', ...survivors)
-  const recover = ['recover', ...survivors.flatMap((name) => ['--data-dir', fleet.dataDirOf(name)])]
-  const { lostGroups } = await fleet.json(...recover, '--yes', (await fleet.json(...recover)).clusterId)
-  assert.deepEqual(lostGroups.toSorted(), namesOf(groups.filter(({ hosts }) => hosts.every((name) => lost.includes(name)))))
-  for (const name of survivors) fleet.start(name, PROGRAM, NEXT)
-  await fleet.ready(...survivors)
-  for (const name of lost) {
-    await fleet.json('host', 'add', name, fleet.addresses[name])
-    fleet.start(name, PROGRAM, { ...NEXT, joins: true })
-  }
-  await fleet.until('all hosts to join', async () => (await fleet.json('host', 'list')).every(({ hasJoined }) => hasJoined))
-  for (const name of lostGroups) await fleet.json('group', 'restore', name, 'tuesday')
-  await fleet.healthy()
-}
-
 test('five hosts apply every acknowledged write once, whatever their operator does or suffers', { timeout: 600_000 }, async (context) => {
   const fleet = await HostFleet.create(context, { first: ['a', 'b', 'c', 'd', 'e'], later: ['f'] })
   const buyers = new Buyers(fleet, TENANTS)
@@ -123,7 +95,7 @@ test('five hosts apply every acknowledged write once, whatever their operator do
     }
   })
   await buyers.verify()
-  await loseThreeHosts(fleet)
+  await loseThreeHosts(fleet, PROGRAM, NEXT)
   await buyers.during(() => buyers.progress())
   note(`the loss of three hosts, with ${await buyers.verify()} acknowledged sales`)
 

@@ -26,8 +26,10 @@ const ENV = { BALSA_SECRET: 's'.repeat(32) }
 /** Sends each request to the next port that accepts a connection. A request that may have arrived is never sent again. */
 function roundRobin(portsOf) {
   let next = 0
-  const forward = (port, { method, url: path }, body) =>
-    new Promise((resolve, reject) => request({ host: HOST, port, method, path, agent: false }, resolve).on('error', reject).end(body))
+  const forward = (port, { method, url: path, headers }, body) =>
+    new Promise((resolve, reject) =>
+      request({ host: HOST, port, method, path, headers, agent: false }, resolve).on('error', reject).end(body),
+    )
   async function relay(incoming) {
     const [ports, body, first] = [portsOf(), await buffer(incoming), next++]
     for (let tried = 0; tried < ports.length; tried++) {
@@ -89,6 +91,11 @@ export class HostFleet {
     return [...this.#running.keys()].sort((a, b) => a.localeCompare(b))
   }
 
+  /** The URL of one host, past the balancer. */
+  urlOf(name) {
+    return `http://${HOST}:${this.#httpPorts[name]}`
+  }
+
   dataDirOf(name) {
     return join(this.directory, 'data', name)
   }
@@ -118,7 +125,7 @@ export class HostFleet {
   /** Waits until these hosts say that they are ready. */
   async ready(...names) {
     const isReady = (name) =>
-      fetch(`http://${HOST}:${this.#httpPorts[name]}/ready`).then(
+      fetch(`${this.urlOf(name)}/ready`).then(
         async (response) => (await response.arrayBuffer()) && response.ok,
         () => false,
       )
