@@ -3,7 +3,7 @@ import type { Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
 import { type Callback, settle } from './adapter-store.js'
 import { followRequests, holdResponse, holdResponses } from './held-responses.js'
-import { expiryOf, hasOriginalMaxAge, type StoredSession } from './session-json.js'
+import { expiryOf, hasOriginalMaxAge, lifetimeOf, type StoredSession } from './session-json.js'
 import { type Save, SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
 
 export type { StoredSession } from './session-json.js'
@@ -25,6 +25,22 @@ const stringify = (session: PluginSession): string => JSON.stringify({ __fastify
 function requestOf(session: StoredSession): IncomingMessage | undefined {
   const key = Object.getOwnPropertySymbols(session).find(({ description }) => description === 'request')
   return key && (Reflect.get(session, key) as { readonly raw?: IncomingMessage } | undefined)?.raw
+}
+
+/** The expiry that `touch` last gave each cookie. Once it has passed, it looks like a date that the application has set as a logout. */
+const touchedExpiries = new WeakMap<object, number | null>()
+const followedPrototypes = new WeakSet<PluginSession>()
+
+/** The plugin does not tell a store of a `touch`, nor export its class of sessions. So the first save wraps that method. */
+function followTouches(prototype: PluginSession | null): void {
+  const touch = prototype?.touch
+  if (!prototype || typeof touch !== 'function' || followedPrototypes.has(prototype)) return
+  followedPrototypes.add(prototype)
+  Reflect.set(prototype, 'touch', function (this: PluginSession, ...given: unknown[]): unknown {
+    const [before, result] = [this.cookie?.expires, Reflect.apply(touch, this, given) as unknown]
+    if (this.cookie && this.cookie.expires !== before) touchedExpiries.set(this.cookie, expiryOf(this))
+    return result
+  })
 }
 
 /**
@@ -86,7 +102,11 @@ export class FastifySessionStore {
   #saveOf(session: PluginSession): Save {
     const origin = this.#sessions.originOf(session) ?? (session.__balsa && this.#sessions.originOf(session.__balsa))
     if (origin) this.#sessions.setOrigin(session, origin)
-    const isOfRequest = typeof session.touch === 'function' || requestOf(session) !== undefined
+    const touchedMs = session.cookie && touchedExpiries.get(session.cookie)
+    if (origin && touchedMs && touchedMs === expiryOf(session)) origin.datedMs = touchedMs - lifetimeOf(session, 0)
+    const request = requestOf(session)
+    if (request) followTouches(Object.getPrototypeOf(session) as PluginSession | null)
+    const isOfRequest = typeof session.touch === 'function' || request !== undefined
     return { stringify, isOfRequest, isNew: !origin && session.isPersisted?.() === false }
   }
 }

@@ -455,9 +455,16 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that outlasts 
     expect(await kept(() => null, renew)).toEqual({ outcome: undefined, leftMs: 20_540, next: 'ann' })
   })
 
-  it('fails a change', async () => {
+  it('leaves it alone if it had touched the cookie without a save', async () => {
+    expect(await kept(() => null, touch)).toEqual({ outcome: undefined, leftMs: 20_540, next: 'ann' })
+  })
+
+  it.each([
+    ['', () => null],
+    [' long after a touch', touch],
+  ])('fails a change%s', async (_, atFirst) => {
     const code = method === 'set' ? 'KEY_NOT_FOUND' : 'ENOENT'
-    expect(await kept(change)).toMatchObject({ outcome: { code }, leftMs: 20_540, next: 'ann' })
+    expect(await kept(change, atFirst)).toMatchObject({ outcome: { code }, leftMs: 20_540, next: 'ann' })
   })
 
   it('stores a change after a touch', async () => {
@@ -467,6 +474,14 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that outlasts 
   it('ends the session if the application dates the cookie back', async () => {
     const logOut = (session: TestSession) => Object.assign(session.cookie, { expires: new Date(Date.now() - 1) })
     expect(await kept(logOut)).toEqual({ outcome: undefined, leftMs: 0, next: 'nobody' })
+  })
+
+  it.each<[string, (cookie: { expires: Date }) => unknown]>([
+    ['replaces', (dated) => (dated.expires = new Date(Date.now() - 1))],
+    ['changes', (dated) => dated.expires.setTime(Date.now() - 1)],
+  ])('ends the session if the application %s the date of a touch', async (_, logOut) => {
+    const act = (session: TestSession) => logOut(session.cookie as unknown as { expires: Date })
+    expect(await kept(act, touch)).toEqual({ outcome: undefined, leftMs: 0, next: 'nobody' })
   })
 })
 
