@@ -75,8 +75,9 @@ async function endOf(keys: Namespace, version: StoredVersion): Promise<number> {
 
 /** Whether a key that ends at `endMs`, and the date in its JSON, are late enough. */
 function lasts(stored: StoredSession, endMs: number, { wanted, movesDate }: Renewal, rules: ExpiryRules): boolean {
-  const dateMs = (expiryOf(stored) ?? Infinity) + (rules.checksStoredExpiry ? 0 : wanted.slackMs)
-  return endMs >= wanted.endMs + 0.1 * wanted.slackMs && !(movesDate && hasOriginalMaxAge(stored) && dateMs < (wanted.expiryMs ?? 0))
+  const dateMs = movesDate && hasOriginalMaxAge(stored) ? (expiryOf(stored) ?? Infinity) : Infinity
+  const isDateDue = dateMs + (rules.checksStoredExpiry ? 0 : wanted.slackMs) < (wanted.expiryMs ?? 0)
+  return endMs >= wanted.endMs + 0.1 * wanted.slackMs && !isDateDue
 }
 
 /** A stored date never moves back, unless the request shortens its session. */

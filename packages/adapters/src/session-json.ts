@@ -22,7 +22,7 @@ function cookieOf(session: StoredSession): CookieJson {
 /** Returns the time that each request gives the session, or 0 if its date stays. */
 export function lifetimeOf(session: StoredSession, defaultTtlMs: number): number {
   const { originalMaxAge, maxAge } = cookieOf(session)
-  return expiryOf(session) === null ? defaultTtlMs : Math.max(0, Number(originalMaxAge ?? maxAge) || 0)
+  return session.cookie?.expires ? Math.max(0, Number(originalMaxAge ?? maxAge) || 0) : defaultTtlMs
 }
 
 /** Such a cookie gets a new date in each request. Early versions of @fastify/session can send the stored one to the browser. */
