@@ -40,7 +40,13 @@ export function wantedExpiryOf(session: StoredSession, rules: ExpiryRules) {
 }
 
 /** One version of a session's key. `endMs` is the `performance.now()` until which it lasts, if its read has reported that. */
-export type StoredVersion = { json: string; modRevision: number; lease: bigint; endMs?: number | undefined; parsed?: StoredSession }
+export type StoredVersion = {
+  json: string
+  modRevision: number
+  lease: bigint
+  endMs?: number | undefined
+  parsed?: StoredSession | undefined
+}
 export const sessionOf = (version: StoredVersion): StoredSession => (version.parsed ??= parseSession(version.json))
 
 interface Renewal {
@@ -58,12 +64,20 @@ export function hasRunOut(wanted: Renewal['wanted'], rules: ExpiryRules, read?: 
   return isOwnDate && wanted.lifetimeMs > 0 && !isShorter(wanted.lifetimeMs, read ? lifetimeOf(sessionOf(read), rules.ttlMs) : 0)
 }
 
-export async function readVersion(keys: Namespace, key: string): Promise<(StoredVersion & { entry: KeyValue }) | null> {
+/** A key that still has the `known` version is not decoded again. */
+export async function readVersion(
+  keys: Namespace,
+  key: string,
+  known?: StoredVersion,
+): Promise<(StoredVersion & { entry: KeyValue }) | null> {
   const askedMs = performance.now()
   let endMs: number | undefined
   const options = reportingTimeLeft((remainingMs) => (endMs = askedMs + remainingMs))
   const entry = await keys.get(key, options)
-  return entry && { entry, json: entry.text(), modRevision: entry.modRevision, lease: entry.lease, endMs }
+  const same = entry?.modRevision === known?.modRevision ? known : undefined
+  return (
+    entry && { entry, json: same?.json ?? entry.text(), modRevision: entry.modRevision, lease: entry.lease, endMs, parsed: same?.parsed }
+  )
 }
 
 /** Returns 0 if the lease is unknown, or has been replaced. The member has caught up with `version`, so a stale read is enough. */
@@ -93,7 +107,9 @@ export function renewerOf(calls: AdapterCalls, rules: ExpiryRules) {
 
   /** Reads each key again, because another instance has often renewed it meanwhile, and a read costs less than a refused write. */
   async function send(keys: Namespace): Promise<void> {
-    const sent = [...postponed.values()].map(async (renewal) => renew(keys, renewal, await readVersion(keys, renewal.key), false))
+    const sent = [...postponed.values()].map(async (renewal) =>
+      renew(keys, renewal, await readVersion(keys, renewal.key, renewal.read), false),
+    )
     postponed.clear()
     await Promise.all(sent)
   }
