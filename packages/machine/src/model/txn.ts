@@ -210,9 +210,12 @@ interface Touched {
 
 /** Refuses a transaction if any path through its branches puts a key twice, or puts a key that it also deletes. */
 function duplicateRefusal(txn: Txn): Refusal | null {
-  for (const branch of [txn.success, txn.failure])
-    if (!writesDistinctKeys(branch, new Set()) && touchedBy(branch) === null) return duplicate
-  return null
+  return writesTwice(txn.success) || writesTwice(txn.failure) ? duplicate : null
+}
+
+function writesTwice(branch: readonly TxnOperation[]): boolean {
+  if (branch.length <= 1 && branch[0]?.type !== 'txn') return false
+  return !writesDistinctKeys(branch, new Set()) && touchedBy(branch) === null
 }
 
 /** Whether all writes, at every level, are to different single keys. Most transactions pass, and need no analysis of their paths. */
