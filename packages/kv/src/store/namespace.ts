@@ -27,12 +27,12 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     store.put(prefix.key(key), value, options).then(withoutPrefix)
   const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
-    store.increment(prefix.key(key), by, options)
+    store.increment(prefix.keyOrText(key), by, options)
   const view: Namespace = {
     ...coordinationOf(store, prefix),
     ...leaseCallsOf(store, prefix),
     ...shared.jobsIn(prefix),
-    get: async (key, options) => prefix.entry(await store.get(prefix.key(key), options)),
+    get: async (key, options) => prefix.entry(await store.get(prefix.keyOrText(key), options)),
     async getWithTtl(key, options) {
       const entry = await store.getWithTtl(prefix.key(key), options)
       return entry === null ? null : Object.assign(prefix.entry(entry), { remainingMs: entry.remainingMs })

@@ -1,3 +1,4 @@
+import { MAX_KEY_BYTES } from '@balsa/machine/internal'
 import { isSingle, prefixRange, toBytes, toKey, toKeyRange } from '../calls/selection.js'
 import {
   type BytesLike,
@@ -23,9 +24,11 @@ export function absolute(operation: Operation): Operation {
 /** Adds a prefix to the keys of requests, and strips it from the keys of results. */
 export class KeyPrefix {
   readonly #bytes: Uint8Array
+  readonly #text: string | null
   readonly #end: Uint8Array | null
 
   constructor(prefix: BytesLike) {
+    this.#text = typeof prefix === 'string' ? prefix : null
     this.#bytes = toBytes(prefix, 'prefix')
     const { rangeEnd } = prefixRange(this.#bytes)
     this.#end = isOpenEnd(rangeEnd) ? null : rangeEnd
@@ -48,6 +51,13 @@ export class KeyPrefix {
 
   key(key: BytesLike): Uint8Array {
     return this.#before(toKey(key))
+  }
+
+  /** Like `key`, for a call that takes text too. Text that is a valid key stays text, so that only the store encodes it. */
+  keyOrText(key: BytesLike): BytesLike {
+    // One UTF-16 code unit takes at most three bytes.
+    const isValid = typeof key === 'string' && key !== '' && 3 * key.length <= MAX_KEY_BYTES && key.isWellFormed()
+    return isValid && this.#text !== null ? this.#text + key : this.key(key)
   }
 
   /** Adds the prefix to a selection. The result excludes the key that equals the prefix, whose name in the namespace would be empty. */
