@@ -24,12 +24,14 @@ export type Prepared<Result> = () => Result
 export class AdapterCalls {
   readonly #whenOpen: WhenOpen
   readonly #deadlineMs: number | undefined
-  readonly #accepted = new Set<Promise<unknown>>()
   readonly #waiting = new WaitingCalls<(options: CallOptions) => Promise<unknown>, unknown>()
   readonly #prepared = new Map<string, Prepared<unknown>>()
   readonly #delayed = new Set<() => void>()
   #beforeClose: BeforeClose | undefined
   #isHeld = false
+  #accepted = 0
+  /** Wakes a drain that waits for a call to end. */
+  #ended: PromiseWithResolvers<void> | undefined
 
   /** `deadlineMs` includes the time that a call waits for its start. Without it, the store's does, once the store is open. */
   constructor(whenOpen: WhenOpen, deadlineMs?: number) {
@@ -129,23 +131,25 @@ export class AdapterCalls {
 
   /** The store refers to an adapter only while that has work, so an application may create adapters and drop them. */
   finishBeforeClose(keys: Namespace, call: Promise<unknown>): void {
-    const beforeClose = (this.#beforeClose ??= beforeCloseOf(keys))
-    const end = (): void => {
-      this.#accepted.delete(call)
-      if (this.#accepted.size === 0) beforeClose.delete(this.#drain)
-    }
-    this.#accepted.add(call)
-    beforeClose.add(this.#drain)
-    call.then(end, end)
+    this.#beforeClose ??= beforeCloseOf(keys)
+    if (this.#accepted++ === 0) this.#beforeClose.add(this.#drain)
+    call.then(this.#end, this.#end)
+  }
+
+  readonly #end = (): void => {
+    if (--this.#accepted === 0) this.#beforeClose?.delete(this.#drain)
+    this.#ended?.resolve()
+    this.#ended = undefined
   }
 
   /** Also waits for the work that the accepted calls go on to start. */
   readonly #drain = async (): Promise<void> => {
     const { promise: timedOut, resolve: timeOut } = Promise.withResolvers<'late'>()
     const timer = setTimeout(() => timeOut('late'), CLOSING_MS)
-    while (this.#accepted.size > 0) {
+    while (this.#accepted > 0) {
       for (const start of this.#delayed) start()
-      if ((await Promise.race([Promise.allSettled(this.#accepted), timedOut])) === 'late') break
+      this.#ended ??= Promise.withResolvers()
+      if ((await Promise.race([this.#ended.promise, timedOut])) === 'late') break
     }
     clearTimeout(timer)
   }
