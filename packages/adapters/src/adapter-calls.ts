@@ -113,7 +113,13 @@ export class AdapterCalls {
   }
 
   #accept<Result>(keys: Namespace, work: Work<Result>, deadline?: Deadline): Promise<Result> {
-    const start = async (options: CallOptions): Promise<Result> => work(keys, options)
+    const start = (options: CallOptions): Promise<Result> => {
+      try {
+        return work(keys, options)
+      } catch (error) {
+        return Promise.reject(error as Error)
+      }
+    }
     const call = this.#isHeld
       ? (this.#waiting.add(start, deadline ?? new Deadline(timingOf(keys).deadlineMs)) as Promise<Result>)
       : start(deadline?.options ?? {})
