@@ -27,8 +27,8 @@ type PendingHit = WaitingCall<Hit, WithTtl<number>>
 interface BusyCounter {
   readonly keys: Namespace
   readonly key: string
-  /** A shared write lasts until the deadline of its last hit, so each hit keeps the timer for its own. */
-  readonly waiting: WaitingCalls<Hit, WithTtl<number>>
+  /** A shared write lasts until the deadline of its last hit, so each hit keeps the timer for its own. Null until a hit waits. */
+  waiting: WaitingCalls<Hit, WithTtl<number>> | null
   calls: number
   /** Whether hits were written behind a call that was still in flight. */
   hasOverlap: boolean
@@ -56,13 +56,14 @@ export class SharedHits {
   count(keys: Namespace, key: string, hit: Hit, options: CallOptions): Promise<WithTtl<number>> {
     const deadline = new Deadline(options.deadlineMs ?? timingOf(keys).deadlineMs)
     const busy = this.#busy.get(key)
-    if (busy !== undefined) return busy.waiting.add(hit, deadline)
+    if (busy !== undefined) return (busy.waiting ??= new WaitingCalls()).add(hit, deadline)
     const needsCheck = hit.blockSize > 1 && this.#blocks.startCheck(key, hit.blockSize)
     const inBlock = needsCheck ? null : this.#fromBlock(key, hit)
     if (inBlock !== null) return Promise.resolve(inBlock)
-    const counter: BusyCounter = { keys, key, waiting: new WaitingCalls(), calls: 0, hasOverlap: false, hasRefund: false }
+    const counter: BusyCounter = { keys, key, waiting: null, calls: 0, hasOverlap: false, hasRefund: false }
     this.#busy.set(key, counter)
     if (!needsCheck) return new Promise((resolve, reject) => void this.#write(counter, [{ item: hit, deadline, resolve, reject }]))
+    counter.waiting = new WaitingCalls()
     const counting = counter.waiting.add(hit, deadline)
     void this.#checkBlock(counter, deadline)
     return counting
@@ -102,6 +103,7 @@ export class SharedHits {
   }
 
   #send(counter: BusyCounter): void {
+    if (counter.waiting === null) return
     for (const pending of counter.waiting.take()) {
       const inBlock = this.#fromBlock(counter.key, pending.item)
       if (inBlock === null) return void this.#write(counter, [pending, ...counter.waiting.take()])
