@@ -50,16 +50,16 @@ function withCache(channel: LocalChannel, newCache: () => ValueCache): LocalChan
 
 /** Fills in the unchanged records, and caches the others. The caller owns the values of the result. */
 export function complete(cache: ValueCache, gets: readonly CachedGet[], { revision, read, nowMs, outcomes }: GetsAnswer): GetsAnswer {
-  const completed = gets.map((get, at): GetsOutcome => {
-    const outcome = outcomes[at] ?? 'skipped'
-    if (outcome === 'skipped') return outcome
-    if (outcome === 'unchanged') {
-      const record = cache.confirm(get, read)
-      return record === undefined ? 'skipped' : { record, liveUntilMs: get.liveUntilMs }
-    }
-    const { record, liveUntilMs } = outcome
-    cache.add(get.key, record, read, liveUntilMs)
-    return { record: record === null ? null : withValue(record, new Uint8Array(record.value)), liveUntilMs }
-  })
-  return { type: 'gets', revision, read, nowMs, outcomes: completed }
+  return { type: 'gets', revision, read, nowMs, outcomes: gets.map((get, at) => completeOne(cache, get, outcomes[at], read)) }
+}
+
+export function completeOne(cache: ValueCache, get: CachedGet, outcome: GetsOutcome | undefined, read: number): GetsOutcome {
+  if (outcome === undefined || outcome === 'skipped') return 'skipped'
+  if (outcome === 'unchanged') {
+    const record = cache.confirm(get, read)
+    return record === undefined ? 'skipped' : { record, liveUntilMs: get.liveUntilMs }
+  }
+  const { record, liveUntilMs } = outcome
+  cache.add(get.key, record, read, liveUntilMs)
+  return { record: record === null ? null : withValue(record, new Uint8Array(record.value)), liveUntilMs }
 }

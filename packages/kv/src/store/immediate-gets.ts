@@ -14,7 +14,7 @@ import { IN_TURN, ordered } from '../api/order/order-option.js'
 import { toKey } from '../api/calls/selection.js'
 import type { WithTtl } from '../api/store.js'
 import { type BytesLike, type CallOptions, KeyValue } from '../api/store-types.js'
-import { CACHE_BYTES, complete } from './caching-backend.js'
+import { CACHE_BYTES, completeOne } from './caching-backend.js'
 import { ReadSlice } from './read-slice.js'
 import { ValueCache } from './value-cache.js'
 
@@ -118,16 +118,14 @@ export class ImmediateGets {
     const gets = names.map((name) => cache.find(name))
     const answer = reader({ type: 'gets', gets })
     if (answer?.type !== 'gets') return undefined
-    const { outcomes, revision, nowMs } = complete(cache, gets, answer)
-    const entries: (KeyValue | null)[] = []
-    for (const key of keys) {
-      const outcome = outcomes[entries.length]
+    const entries = gets.map((get, at) => {
+      const outcome = completeOne(cache, get, answer.outcomes[at], answer.read)
       if (typeof outcome !== 'object') return undefined
       const { record, liveUntilMs } = outcome
-      if (liveUntilMs !== Number.POSITIVE_INFINITY) onTimeLeft?.(Math.max(0, liveUntilMs - nowMs))
-      entries.push(record === null ? null : new KeyValue(key, record.value, record, revision, 0))
-    }
-    return entries
+      if (liveUntilMs !== Number.POSITIVE_INFINITY) onTimeLeft?.(Math.max(0, liveUntilMs - answer.nowMs))
+      return record && new KeyValue(keys[at] as Uint8Array, record.value, record, answer.revision, 0)
+    })
+    return entries.every((entry) => entry !== undefined) ? entries : undefined
   }
 }
 
