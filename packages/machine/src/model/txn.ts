@@ -126,12 +126,15 @@ export function rangeRefusal({ key, rangeEnd }: KeyRange): Refusal | null {
   return rangeEnd.length > 0 && key.length === MAX_KEY_BYTES + 1 ? null : keyRefusal(key)
 }
 
+const operationsOf = (success: readonly TxnOperation[], failure: readonly TxnOperation[]): readonly TxnOperation[] =>
+  failure.length === 0 ? success : [...success, ...failure]
+
 /** Refuses more than `allowed` compares, or operations per branch. As in etcd, nesting subtracts the parent's longest list from that. */
 export function listRefusal({ compares, success, failure }: Txn, allowed: number): Refusal | null {
   const largest = Math.max(compares.length, success.length, failure.length)
   if (largest > allowed)
     return { code: 'TOO_MANY_OPERATIONS', message: `${largest} operations in a transaction, ${allowed} are allowed here` }
-  for (const operation of [...success, ...failure]) {
+  for (const operation of operationsOf(success, failure)) {
     const refusal = operation.type === 'txn' ? listRefusal(operation.txn, allowed - largest) : null
     if (refusal !== null) return refusal
   }
@@ -144,7 +147,7 @@ function shapeRefusal(txn: Txn, depth: number): Refusal | null {
     const refusal = rangeRefusal(compare)
     if (refusal !== null) return refusal
   }
-  for (const operation of [...txn.success, ...txn.failure]) {
+  for (const operation of operationsOf(txn.success, txn.failure)) {
     const refusal = operation.type === 'txn' ? shapeRefusal(operation.txn, depth + 1) : operationRefusal(operation)
     if (refusal !== null) return refusal
   }
@@ -195,7 +198,7 @@ export function txnBytes(txn: Txn): number {
   let bytes = OPERATION_BYTES * (txn.compares.length + txn.success.length + txn.failure.length)
   for (const { key, rangeEnd, operand } of txn.compares)
     bytes += key.length + rangeEnd.length + (operand instanceof Uint8Array ? operand.length : 0)
-  for (const operation of [...txn.success, ...txn.failure]) {
+  for (const operation of operationsOf(txn.success, txn.failure)) {
     if (operation.type === 'txn') bytes += txnBytes(operation.txn)
     else if (operation.type === 'range') bytes += operation.request.key.length + operation.request.rangeEnd.length
     else bytes += operation.key.length + (operation.type === 'delete' ? operation.rangeEnd.length : (operation.value?.length ?? 0))
