@@ -18,7 +18,7 @@ export interface Hit {
   /** Above 1 only for a limit that never extends its windows. */
   readonly blockSize: number
   /** If it returns a time for the hit's count, the window ends that many ms from now. */
-  readonly extensionMs: (count: number) => number | null
+  readonly extensionMs?: ((count: number) => number | null) | undefined
 }
 
 type PendingHit = WaitingCall<Hit, WithTtl<number>>
@@ -42,11 +42,17 @@ function windowsOf(hits: readonly PendingHit[], before: number, remainingMs: num
   const windows = hits.map(({ item: hit }, at): WithTtl<number> => {
     // The counter is below zero between the two writes of another instance's late refund.
     const value = Math.max(1, before + at + 1)
-    const extensionMs = hit.extensionMs(value)
+    const extensionMs = hit.extensionMs?.(value) ?? null
     if (extensionMs !== null) extendedMs = toTtlMs(extensionMs)
     return { value, remainingMs: extendedMs ?? remainingMs }
   })
   return { windows, extendedMs: extendedMs as number | null }
+}
+
+async function extend({ keys, key }: BusyCounter, hits: readonly PendingHit[], before: number, remainingMs: number, deadline: Deadline) {
+  const { windows, extendedMs } = windowsOf(hits, before, remainingMs)
+  if (extendedMs !== null) await keys.touch(key, extendedMs, deadline.options)
+  for (const [at, window] of windows.entries()) hits[at]?.resolve(window)
 }
 
 export class SharedHits {
@@ -146,9 +152,8 @@ export class SharedHits {
         // Another limit on this counter can replace a longer time left by the window's length.
         this.#blocks.add(key, { count, highest: value, lowest, hitsUntilCheck, clock, endMs: startMs + Math.min(remainingMs, windowMs) })
       }
-      const { windows, extendedMs } = windowsOf(hits, before, remainingMs)
-      if (extendedMs !== null) await keys.touch(key, extendedMs, deadline.options)
-      for (const [at, window] of windows.entries()) hits[at]?.resolve(window)
+      if (hits.some(({ item }) => item.extensionMs !== undefined)) await extend(counter, hits, before, remainingMs, deadline)
+      else hits.forEach(({ resolve }, at) => resolve({ value: Math.max(1, before + at + 1), remainingMs }))
     } catch (error) {
       for (const { reject } of hits) reject(error)
     }
