@@ -24,6 +24,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   const prefix = new KeyPrefix(name)
   // A function that awaited the put would keep the value alive, even if the put is refused at once.
   const withoutPrefix = (result: PutResult): PutResult => prefix.previous(result)
+  const entryWithoutPrefix = <Entry>(entry: Entry): Entry => prefix.entry(entry)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     store.put(prefix.key(key), value, options).then(withoutPrefix)
   const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
@@ -32,7 +33,13 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     ...coordinationOf(store, prefix),
     ...leaseCallsOf(store, prefix),
     ...shared.jobsIn(prefix),
-    get: async (key, options) => prefix.entry(await store.get(prefix.keyOrText(key), options)),
+    get(key, options) {
+      try {
+        return store.get(prefix.keyOrText(key), options).then(entryWithoutPrefix)
+      } catch (error) {
+        return Promise.reject(error as Error)
+      }
+    },
     async getWithTtl(key, options) {
       const entry = await store.getWithTtl(prefix.key(key), options)
       return entry === null ? null : Object.assign(prefix.entry(entry), { remainingMs: entry.remainingMs })
