@@ -27,8 +27,13 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   const entryWithoutPrefix = <Entry>(entry: Entry): Entry => prefix.entry(entry)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     store.put(prefix.key(key), value, options).then(withoutPrefix)
-  const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
-    store.increment(prefix.keyOrText(key), by, options)
+  const increment = (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> => {
+    try {
+      return store.increment(prefix.keyOrText(key), by, options)
+    } catch (error) {
+      return Promise.reject(error as Error)
+    }
+  }
   const view: Namespace = {
     ...coordinationOf(store, prefix),
     ...leaseCallsOf(store, prefix),
