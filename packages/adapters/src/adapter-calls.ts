@@ -113,6 +113,7 @@ export class AdapterCalls {
   }
 
   #accept<Result>(keys: Namespace, work: Work<Result>, deadline?: Deadline): Promise<Result> {
+    // An async function would cost every call a second promise.
     const start = (options: CallOptions): Promise<Result> => {
       try {
         return work(keys, options)

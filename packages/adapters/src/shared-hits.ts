@@ -36,12 +36,14 @@ interface BusyCounter {
   hasRefund: boolean
 }
 
+/** The counter is below zero between the two writes of another instance's late refund. */
+const countOf = (before: number, at: number): number => Math.max(1, before + at + 1)
+
 /** Gives each hit its count and its time left, as if it had been written alone. Also returns the window's last extension. */
 function windowsOf(hits: readonly PendingHit[], before: number, remainingMs: number) {
   let extendedMs: number | null = null
   const windows = hits.map(({ item: hit }, at): WithTtl<number> => {
-    // The counter is below zero between the two writes of another instance's late refund.
-    const value = Math.max(1, before + at + 1)
+    const value = countOf(before, at)
     const extensionMs = hit.extensionMs?.(value) ?? null
     if (extensionMs !== null) extendedMs = toTtlMs(extensionMs)
     return { value, remainingMs: extendedMs ?? remainingMs }
@@ -49,6 +51,7 @@ function windowsOf(hits: readonly PendingHit[], before: number, remainingMs: num
   return { windows, extendedMs: extendedMs as number | null }
 }
 
+/** Resolves the hits once the window has its last extension. */
 async function extend({ keys, key }: BusyCounter, hits: readonly PendingHit[], before: number, remainingMs: number, deadline: Deadline) {
   const { windows, extendedMs } = windowsOf(hits, before, remainingMs)
   if (extendedMs !== null) await keys.touch(key, extendedMs, deadline.options)
@@ -153,7 +156,7 @@ export class SharedHits {
         this.#blocks.add(key, { count, highest: value, lowest, hitsUntilCheck, clock, endMs: startMs + Math.min(remainingMs, windowMs) })
       }
       if (hits.some(({ item }) => item.extensionMs !== undefined)) await extend(counter, hits, before, remainingMs, deadline)
-      else hits.forEach(({ resolve }, at) => resolve({ value: Math.max(1, before + at + 1), remainingMs }))
+      else hits.forEach(({ resolve }, at) => resolve({ value: countOf(before, at), remainingMs }))
     } catch (error) {
       for (const { reject } of hits) reject(error)
     }

@@ -27,6 +27,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   const entryWithoutPrefix = <Entry>(entry: Entry): Entry => prefix.entry(entry)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     store.put(prefix.key(key), value, options).then(withoutPrefix)
+  // This and `get` are not async functions, which would cost each call a frame and a promise.
   const increment = (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> => {
     try {
       return store.increment(prefix.keyOrText(key), by, options)
