@@ -67,18 +67,13 @@ export function hasRunOut(wanted: Renewal['wanted'], rules: ExpiryRules, read?: 
 /** A key that still has the `known` version is not decoded again. */
 export function readVersion(keys: Namespace, key: string, known?: StoredVersion): Promise<(StoredVersion & { entry: KeyValue }) | null> {
   const askedMs = performance.now()
-  let leftMs: number | undefined
-  return keys
-    .get(
-      key,
-      reportingTimeLeft((remainingMs) => (leftMs = remainingMs)),
-    )
-    .then((entry) => {
-      if (entry === null) return null
-      const same = entry.modRevision === known?.modRevision ? known : undefined
-      const endMs = leftMs === undefined ? undefined : askedMs + leftMs
-      return { entry, json: same?.json ?? entry.text(), modRevision: entry.modRevision, lease: entry.lease, endMs, parsed: same?.parsed }
-    })
+  let endMs: number | undefined
+  const options = reportingTimeLeft((remainingMs) => (endMs = askedMs + remainingMs))
+  return keys.get(key, options).then((entry) => {
+    if (entry === null) return null
+    const same = entry.modRevision === known?.modRevision ? known : undefined
+    return { entry, json: same?.json ?? entry.text(), modRevision: entry.modRevision, lease: entry.lease, endMs, parsed: same?.parsed }
+  })
 }
 
 /** Returns 0 if the lease is unknown, or has been replaced. The member has caught up with `version`, so a stale read is enough. */
