@@ -118,7 +118,7 @@ export class AdapterCalls {
       try {
         return work(keys, options)
       } catch (error) {
-        return Promise.reject(error as Error)
+        return Promise.reject(error)
       }
     }
     const call = this.#isHeld

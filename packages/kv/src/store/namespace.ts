@@ -24,28 +24,13 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   const prefix = new KeyPrefix(name)
   // A function that awaited the put would keep the value alive, even if the put is refused at once.
   const withoutPrefix = (result: PutResult): PutResult => prefix.previous(result)
-  const entryWithoutPrefix = <Entry>(entry: Entry): Entry => prefix.entry(entry)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     store.put(prefix.key(key), value, options).then(withoutPrefix)
-  // This and `get` are not async functions, which would cost each call a frame and a promise.
-  const increment = (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> => {
-    try {
-      return store.increment(prefix.keyOrText(key), by, options)
-    } catch (error) {
-      return Promise.reject(error as Error)
-    }
-  }
   const view: Namespace = {
     ...coordinationOf(store, prefix),
     ...leaseCallsOf(store, prefix),
+    ...frequentCallsOf(store, prefix),
     ...shared.jobsIn(prefix),
-    get(key, options) {
-      try {
-        return store.get(prefix.keyOrText(key), options).then(entryWithoutPrefix)
-      } catch (error) {
-        return Promise.reject(error as Error)
-      }
-    },
     async getWithTtl(key, options) {
       const entry = await store.getWithTtl(prefix.key(key), options)
       return entry === null ? null : Object.assign(prefix.entry(entry), { remainingMs: entry.remainingMs })
@@ -73,7 +58,6 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     delete: async (selection, options) => prefix.entries(await store.delete(prefix.selection(selection), options)),
     compareAndPut: async (key, expected, value, options) => store.compareAndPut(prefix.key(key), expected, value, options),
     touch: async (key, ttlMs, options) => store.touch(prefix.key(key), ttlMs, options),
-    increment: increment as Namespace['increment'],
     update: async (key, updater, options) =>
       prefix.entry(
         await store.update(
@@ -98,6 +82,28 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   }
   const link = adapterLinkOf(store)
   return withAdapterLink(view, link && { ...link, prefix: prefix.join('') })
+}
+
+/** These are not async functions, which would cost each call a frame and a promise. */
+function frequentCallsOf(store: Namespace, prefix: KeyPrefix): Pick<Namespace, 'get' | 'increment'> {
+  const entryWithoutPrefix = <Entry>(entry: Entry): Entry => prefix.entry(entry)
+  const increment = (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> => {
+    try {
+      return store.increment(prefix.keyOrText(key), by, options)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+  return {
+    get(key, options) {
+      try {
+        return store.get(prefix.keyOrText(key), options).then(entryWithoutPrefix)
+      } catch (error) {
+        return Promise.reject(error)
+      }
+    },
+    increment: increment as Namespace['increment'],
+  }
 }
 
 function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {
