@@ -118,6 +118,7 @@ export class AdapterCalls {
       try {
         return work(keys, options)
       } catch (error) {
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- it passes on what was thrown, as an async function does.
         return Promise.reject(error)
       }
     }

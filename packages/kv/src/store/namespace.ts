@@ -91,6 +91,7 @@ function frequentCallsOf(store: Namespace, prefix: KeyPrefix): Pick<Namespace, '
     try {
       return store.increment(prefix.keyOrText(key), by, options)
     } catch (error) {
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- it passes on what was thrown, as an async function does.
       return Promise.reject(error)
     }
   }
@@ -99,6 +100,7 @@ function frequentCallsOf(store: Namespace, prefix: KeyPrefix): Pick<Namespace, '
       try {
         return store.get(prefix.keyOrText(key), options).then(entryWithoutPrefix)
       } catch (error) {
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- it passes on what was thrown, as an async function does.
         return Promise.reject(error)
       }
     },
