@@ -18,7 +18,7 @@ export interface Hit {
   /** Above 1 only for a limit that never extends its windows. */
   readonly blockSize: number
   /** If it returns a time for the hit's count, the window ends that many ms from now. */
-  readonly extensionMs: (count: number) => number | null
+  readonly extensionMs?: ((count: number) => number | null) | undefined
 }
 
 type PendingHit = WaitingCall<Hit, WithTtl<number>>
@@ -27,8 +27,8 @@ type PendingHit = WaitingCall<Hit, WithTtl<number>>
 interface BusyCounter {
   readonly keys: Namespace
   readonly key: string
-  /** A shared write lasts until the deadline of its last hit, so each hit keeps the timer for its own. */
-  readonly waiting: WaitingCalls<Hit, WithTtl<number>>
+  /** A shared write lasts until the deadline of its last hit, so each hit keeps the timer for its own. Null until a hit waits. */
+  waiting: WaitingCalls<Hit, WithTtl<number>> | null
   calls: number
   /** Whether hits were written behind a call that was still in flight. */
   hasOverlap: boolean
@@ -36,17 +36,26 @@ interface BusyCounter {
   hasRefund: boolean
 }
 
+/** The counter is below zero between the two writes of another instance's late refund. */
+const countOf = (before: number, at: number): number => Math.max(1, before + at + 1)
+
 /** Gives each hit its count and its time left, as if it had been written alone. Also returns the window's last extension. */
 function windowsOf(hits: readonly PendingHit[], before: number, remainingMs: number) {
   let extendedMs: number | null = null
   const windows = hits.map(({ item: hit }, at): WithTtl<number> => {
-    // The counter is below zero between the two writes of another instance's late refund.
-    const value = Math.max(1, before + at + 1)
-    const extensionMs = hit.extensionMs(value)
+    const value = countOf(before, at)
+    const extensionMs = hit.extensionMs?.(value) ?? null
     if (extensionMs !== null) extendedMs = toTtlMs(extensionMs)
     return { value, remainingMs: extendedMs ?? remainingMs }
   })
   return { windows, extendedMs: extendedMs as number | null }
+}
+
+/** Resolves the hits once the window has its last extension. */
+async function extend({ keys, key }: BusyCounter, hits: readonly PendingHit[], before: number, remainingMs: number, deadline: Deadline) {
+  const { windows, extendedMs } = windowsOf(hits, before, remainingMs)
+  if (extendedMs !== null) await keys.touch(key, extendedMs, deadline.options)
+  for (const [at, window] of windows.entries()) hits[at]?.resolve(window)
 }
 
 export class SharedHits {
@@ -56,13 +65,14 @@ export class SharedHits {
   count(keys: Namespace, key: string, hit: Hit, options: CallOptions): Promise<WithTtl<number>> {
     const deadline = new Deadline(options.deadlineMs ?? timingOf(keys).deadlineMs)
     const busy = this.#busy.get(key)
-    if (busy !== undefined) return busy.waiting.add(hit, deadline)
+    if (busy !== undefined) return (busy.waiting ??= new WaitingCalls()).add(hit, deadline)
     const needsCheck = hit.blockSize > 1 && this.#blocks.startCheck(key, hit.blockSize)
     const inBlock = needsCheck ? null : this.#fromBlock(key, hit)
     if (inBlock !== null) return Promise.resolve(inBlock)
-    const counter: BusyCounter = { keys, key, waiting: new WaitingCalls(), calls: 0, hasOverlap: false, hasRefund: false }
+    const counter: BusyCounter = { keys, key, waiting: null, calls: 0, hasOverlap: false, hasRefund: false }
     this.#busy.set(key, counter)
     if (!needsCheck) return new Promise((resolve, reject) => void this.#write(counter, [{ item: hit, deadline, resolve, reject }]))
+    counter.waiting = new WaitingCalls()
     const counting = counter.waiting.add(hit, deadline)
     void this.#checkBlock(counter, deadline)
     return counting
@@ -102,6 +112,7 @@ export class SharedHits {
   }
 
   #send(counter: BusyCounter): void {
+    if (counter.waiting === null) return
     for (const pending of counter.waiting.take()) {
       const inBlock = this.#fromBlock(counter.key, pending.item)
       if (inBlock === null) return void this.#write(counter, [pending, ...counter.waiting.take()])
@@ -144,9 +155,8 @@ export class SharedHits {
         // Another limit on this counter can replace a longer time left by the window's length.
         this.#blocks.add(key, { count, highest: value, lowest, hitsUntilCheck, clock, endMs: startMs + Math.min(remainingMs, windowMs) })
       }
-      const { windows, extendedMs } = windowsOf(hits, before, remainingMs)
-      if (extendedMs !== null) await keys.touch(key, extendedMs, deadline.options)
-      for (const [at, window] of windows.entries()) hits[at]?.resolve(window)
+      if (hits.some(({ item }) => item.extensionMs !== undefined)) await extend(counter, hits, before, remainingMs, deadline)
+      else hits.forEach(({ resolve }, at) => resolve({ value: countOf(before, at), remainingMs }))
     } catch (error) {
       for (const { reject } of hits) reject(error)
     }

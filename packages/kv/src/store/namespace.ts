@@ -26,13 +26,11 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   const withoutPrefix = (result: PutResult): PutResult => prefix.previous(result)
   const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
     store.put(prefix.key(key), value, options).then(withoutPrefix)
-  const increment = async (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> =>
-    store.increment(prefix.key(key), by, options)
   const view: Namespace = {
     ...coordinationOf(store, prefix),
     ...leaseCallsOf(store, prefix),
+    ...frequentCallsOf(store, prefix),
     ...shared.jobsIn(prefix),
-    get: async (key, options) => prefix.entry(await store.get(prefix.key(key), options)),
     async getWithTtl(key, options) {
       const entry = await store.getWithTtl(prefix.key(key), options)
       return entry === null ? null : Object.assign(prefix.entry(entry), { remainingMs: entry.remainingMs })
@@ -60,7 +58,6 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
     delete: async (selection, options) => prefix.entries(await store.delete(prefix.selection(selection), options)),
     compareAndPut: async (key, expected, value, options) => store.compareAndPut(prefix.key(key), expected, value, options),
     touch: async (key, ttlMs, options) => store.touch(prefix.key(key), ttlMs, options),
-    increment: increment as Namespace['increment'],
     update: async (key, updater, options) =>
       prefix.entry(
         await store.update(
@@ -85,6 +82,30 @@ export function namespaceOf(store: Namespace, name: BytesLike, shared: Shared): 
   }
   const link = adapterLinkOf(store)
   return withAdapterLink(view, link && { ...link, prefix: prefix.join('') })
+}
+
+/** These are not async functions, which would cost each call a frame and a promise. */
+function frequentCallsOf(store: Namespace, prefix: KeyPrefix): Pick<Namespace, 'get' | 'increment'> {
+  const entryWithoutPrefix = <Entry>(entry: Entry): Entry => prefix.entry(entry)
+  const increment = (key: BytesLike, by?: number, options?: IncrementOptions): Promise<unknown> => {
+    try {
+      return store.increment(prefix.keyOrText(key), by, options)
+    } catch (error) {
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- it passes on what was thrown, as an async function does.
+      return Promise.reject(error)
+    }
+  }
+  return {
+    get(key, options) {
+      try {
+        return store.get(prefix.keyOrText(key), options).then(entryWithoutPrefix)
+      } catch (error) {
+        // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- it passes on what was thrown, as an async function does.
+        return Promise.reject(error)
+      }
+    },
+    increment: increment as Namespace['increment'],
+  }
 }
 
 function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {
