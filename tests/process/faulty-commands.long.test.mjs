@@ -1,4 +1,4 @@
-/** A tenant's command that hangs or ends its process harms one host, as it harms one member of a lone `replicate`. */
+/** A tenant's command or query that hangs or ends its process harms one host, as it harms one member of a lone `replicate`. */
 import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,8 +8,14 @@ import { HostFleet } from '../support/host-fleet.mjs'
 const PROGRAM = 'faulty-commands.mjs'
 const MEMBERS = ['a', 'b', 'c']
 
-for (const command of ['hang', 'exit']) {
-  test(`a command that would ${command} every host stops only one, and all tenants keep serving`, { timeout: 180_000 }, async (context) => {
+const FAULTS = {
+  hang: { code: 'OUTCOME_UNKNOWN', message: /command "hang" may have hung or ended a host, so it is not run again/ },
+  exit: { code: 'OUTCOME_UNKNOWN', message: /command "exit" may have hung or ended a host, so it is not run again/ },
+  query: { code: 'ABORTED', message: /the query may have hung another host/ },
+}
+
+for (const [route, expected] of Object.entries(FAULTS)) {
+  test(`a faulty call stops only one host, and all tenants keep serving (${route})`, { timeout: 180_000 }, async (context) => {
     const fleet = await HostFleet.create(context, { first: [...MEMBERS, 'd'] })
     const send = async (path) => (await fetch(`${fleet.urlOf('d')}/${path}`)).json()
     cpSync(join(import.meta.dirname, 'hosts', PROGRAM), join(fleet.directory, PROGRAM))
@@ -19,9 +25,9 @@ for (const command of ['hang', 'exit']) {
     for (const tenant of tenants) await send(`create/${tenant}`)
     for (const tenant of tenants) assert.equal(await send(`add/${tenant}`), 1)
 
-    const { code, message } = await send(`${command}/faulty`)
-    assert.equal(code, 'OUTCOME_UNKNOWN')
-    assert.match(message, new RegExp(`command "${command}" may have hung or ended a host, so it is not run again`))
+    const { code, message } = await send(`${route}/faulty`)
+    assert.equal(code, expected.code, message)
+    assert.match(message, expected.message)
     for (const tenant of tenants) assert.equal(await send(`add/${tenant}`), 2)
     const responds = (name) =>
       fetch(`${fleet.urlOf(name)}/ready`, { signal: AbortSignal.timeout(5000) }).then(

@@ -100,7 +100,7 @@ export class Batch {
     const hasRoom = requests.bytes + this.#requestBytes < maxBytes || requests.oldestLeftMs < this.#context.idleMs
     if (hasRoom) return this.#machine.refusalOfTables('request ids')
     return new BalsaError('NO_SPACE', `the request ids of the last ${keepMs} ms fill their ${maxBytes} bytes, so no new one is accepted`, {
-      hint: 'Retry later. To accept more, raise requestIds.maxBytes, or lower requestIds.keepMs.',
+      hint: 'Retry later, or raise requestIds.maxBytes. A lower requestIds.keepMs applies only to later ids.',
     })
   }
 }

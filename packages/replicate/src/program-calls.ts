@@ -122,7 +122,7 @@ export function programCalls<Defined, Named>(
   }
   const source: AnswerSource = {
     answer: (reading, options) => outsideContext(() => target.answer(reading, options)),
-    nextAnswer: (reading, digest) => outsideContext(() => target.nextAnswer(reading, digest)),
+    nextAnswer: (reading, last) => outsideContext(() => target.nextAnswer(reading, last)),
     isClosing: () => target.isClosing(),
   }
   const read = async (reading: Reading, limits: CallOptions): Promise<unknown> =>

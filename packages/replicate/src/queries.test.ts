@@ -94,3 +94,15 @@ it('refuses to subscribe to a name that is no query', async () => {
   const { acme } = await openTenant()
   expect(() => Reflect.apply(acme.subscribe, acme, ['constructor', []])).toThrow(/takes the name of a query/)
 })
+
+it('yields nothing while the state is unchanged, even if the query has another value each time', async () => {
+  let calls = 0
+  await using host = await testHost({ ...seats, queries: { heldAt: (state) => ({ held: state.holders.size, call: ++calls }) } })
+  await host.create('acme')
+  const values = host.tenant('acme').subscribe('heldAt', [])
+  await values.next()
+  const next = values.next()
+  await expect.poll(() => calls).toBeGreaterThan(1)
+  await host.tenant('acme').commands.hold('A1', 'ann')
+  expect((await next).value).toMatchObject({ held: 1 })
+})

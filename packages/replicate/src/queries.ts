@@ -7,6 +7,7 @@ import { decodeCall } from './call-entry.js'
 import type { MemberContext } from './member-context.js'
 import { type CommandResult, failure } from './results.js'
 import type { Code } from './state/transaction.js'
+import { SUSPECT_LIMIT_MS } from './suspects.js'
 import type { StoredTimer } from './timers/timer-table.js'
 
 /** A timer that has not taken effect yet. */
@@ -29,6 +30,13 @@ export interface Answer {
   /** What the query has returned or thrown. */
   readonly result: CommandResult
   /** The state version that it has seen. */
+  readonly version: number
+}
+
+/** A subscriber's last answer. */
+export interface Seen {
+  readonly digest: string
+  /** -1 if it came from a group that has since been restored. */
   readonly version: number
 }
 
@@ -66,14 +74,18 @@ export class QueryServer {
     for (const wake of this.#waiting) wake()
   }
 
-  /** Throws only if the state cannot be read. What the query throws is its result. */
-  async answer(reading: Uint8Array, options: ReadOptions): Promise<Answer> {
+  /**
+   * Throws only if the state cannot be read. What the query throws is its result.
+   * @param isLimited whether to interrupt the query if it does not return soon, because it may have hung another host
+   */
+  async answer(reading: Uint8Array, options: ReadOptions, isLimited = false): Promise<Answer> {
     let version = 0
     let hasThrown = false
     const reader: Code = (state) => {
       version = this.#context.machine().data.version
       hasThrown = true
-      const value = this.#evaluate(decodeValue(reading) as Reading, state)
+      const evaluate = (): unknown => this.#evaluate(decodeValue(reading) as Reading, state)
+      const value = isLimited ? this.#withLimit(evaluate) : evaluate()
       hasThrown = false
       return value
     }
@@ -86,12 +98,17 @@ export class QueryServer {
     }
   }
 
-  /** Returns the first answer whose value does not have this digest, or null at `untilMs`. It is at least as new as the call. */
-  async nextAnswer(reading: Uint8Array, digest: string, limit: { readonly untilMs: number }): Promise<Answer | null> {
-    let answer = await this.answer(reading, limit)
-    while (answer.result.ok && digestOf(answer.result.value) === digest) {
+  /**
+   * Returns the first answer with another value, or null at `untilMs`. It is at least as new as the call. Only a change of the state counts,
+   * because a query that reads the clock has another value each time.
+   */
+  async nextAnswer(reading: Uint8Array, seen: Seen, limit: { readonly untilMs: number }, isLimited = false): Promise<Answer | null> {
+    const isSeen = ({ result, version }: Answer): boolean =>
+      result.ok && (version === seen.version || digestOf(result.value) === seen.digest)
+    let answer = await this.answer(reading, limit, isLimited)
+    while (isSeen(answer)) {
       if (!(await this.#untilChanged(answer.version, limit))) return null
-      answer = await this.answer(reading, { ...limit, consistency: 'stale' })
+      answer = await this.answer(reading, { ...limit, consistency: 'stale' }, isLimited)
     }
     return answer
   }
@@ -112,6 +129,14 @@ export class QueryServer {
       })
     }
     return clock.now() < untilMs
+  }
+
+  #withLimit(evaluate: () => unknown): unknown {
+    const { supervisor } = this.#context.ports
+    let value: unknown
+    if (supervisor === undefined) return evaluate()
+    if (supervisor.runLimited(() => (value = evaluate()), SUSPECT_LIMIT_MS)) return value
+    throw new BalsaError('ABORTED', `the query may have hung another host, and was interrupted after ${SUSPECT_LIMIT_MS} ms`)
   }
 
   #evaluate(reading: Reading, state: never): unknown {

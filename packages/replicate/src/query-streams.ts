@@ -5,7 +5,7 @@
  */
 import { BalsaError, type CallOptions } from '@balsa/raft'
 import { type AbortSignalLike, offAbort, onAbort } from '@balsa/util/internal'
-import { type Answer, digestOf } from './queries.js'
+import { type Answer, digestOf, type Seen } from './queries.js'
 import { settle } from './results.js'
 
 export interface GroupAnswer extends Answer {
@@ -13,10 +13,12 @@ export interface GroupAnswer extends Answer {
   readonly group?: number
 }
 
+export type LastAnswer = Seen & { readonly group: number | undefined }
+
 export interface AnswerSource {
   answer(reading: Uint8Array, options: CallOptions): Promise<GroupAnswer>
-  /** Resolves to an answer whose value does not have this digest, or after some time to null. */
-  nextAnswer(reading: Uint8Array, digest: string): Promise<GroupAnswer | null>
+  /** Resolves to an answer with another value than the last, or after some time to null. */
+  nextAnswer(reading: Uint8Array, last: LastAnswer): Promise<GroupAnswer | null>
   /** Whether the application has closed the member or the host. */
   isClosing(): boolean
 }
@@ -47,7 +49,7 @@ export class QueryStreams {
     const digest = digestOf(last.result.value)
     const key = `${last.group} ${digestOf(reading)} ${digest}`
     for (;;) {
-      const next = await this.#share(key, () => source.nextAnswer(reading, digest), signal)
+      const next = await this.#share(key, () => source.nextAnswer(reading, { digest, version: last.version, group: last.group }), signal)
       // A shared request may have begun before this subscriber got its last value, and may answer with an older one.
       if (next !== null && (next.group !== last.group || next.version >= last.version)) return next
     }

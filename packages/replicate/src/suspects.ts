@@ -11,7 +11,7 @@
  * A `lookup` call fails at its deadline, or once every process that lost it is known to have exited. Later calls may not overtake it, so a
  * confirmed call also fails once it has blocked them for MAX_HOLD_MS.
  *
- * A host's call has `limit` once it was lost, and fails once a runner has interrupted it, or has named it while exiting.
+ * A host chooses the precautions of its own calls (hosted/tenant-route.ts). Such a call fails as soon as a runner declines it.
  */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
 import { BalsaError, type MemberId } from '@balsa/raft'
@@ -26,6 +26,9 @@ const EXITING = 'balsa.replicate.exiting'
 const CALL_TIMEOUT_MS = 500
 /** How long a call may block later calls after a member has interrupted it, or has named it as the cause of its exit. */
 const MAX_HOLD_MS = 3000
+
+/** The time limit for timers, and for a call or query that may have hung or crashed another member. */
+export const SUSPECT_LIMIT_MS = 1000
 
 export type Precaution = 'limit' | 'lookup'
 

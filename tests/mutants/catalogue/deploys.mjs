@@ -69,7 +69,7 @@ export const deploys = [
   {
     key: 'Y11',
     title: 'a batch of timers includes those that are due soon',
-    patches: [['replicate/timers/timer-run', 'dueBy(nowMs, MAX_TIMERS)', 'dueBy(nowMs + 1000, MAX_TIMERS)']],
+    patches: [['replicate/timers/timer-run', 'dueBy(nowMs, ', 'dueBy(nowMs + 1000, ']],
     swarm: ['deploy'],
   },
   {

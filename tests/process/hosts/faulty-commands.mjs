@@ -1,4 +1,4 @@
-/** A host for host-fleet.mjs, with commands that hang or end their process. */
+/** A host for host-fleet.mjs, with commands and a query that hang or end their process. */
 import { createServer } from 'node:http'
 import { Host } from 'balsa'
 
@@ -12,11 +12,12 @@ const commands = {
     process.exit(0)
   },
 }
-const host = await Host.open({ ...options, version: 1, initial: { n: 0 }, commands })
+const host = await Host.open({ ...options, version: 1, initial: { n: 0 }, commands, queries: { hang: commands.hang } })
 
 async function run([, route, tenant]) {
   if (route === 'ready') return host.ready({ timeoutMs: 1000 })
   if (route === 'create') return host.create(tenant, { hosts: ['a', 'b', 'c'] })
+  if (route === 'query') return host.tenant(tenant).queries.hang()
   return host.tenant(tenant).commands[route]()
 }
 

@@ -1,4 +1,5 @@
 export { callSettingsOf, type GroupService } from './calls/call-ports.js'
+export { wasUnanswered } from './calls/exchange.js'
 export type { GroupClient } from './calls/group-client.js'
 export type { GroupRoute } from './calls/group-route.js'
 export type { GroupEvent } from './group-events.js'

@@ -8,11 +8,13 @@ import {
   retryCall,
   type SessionOutcome,
   SessionProposer,
+  wasUnanswered,
 } from '@balsa/raft/internal'
 import { MAX_IN_FLIGHT, MAX_PENDING } from '../instance.js'
-import type { GroupAnswer } from '../query-streams.js'
+import type { GroupAnswer, LastAnswer } from '../query-streams.js'
 import type { CommandResult } from '../results.js'
-import { decodeResponse, encodeRequest, type TenantRequest, type TenantResponse } from './messages.js'
+import type { Precaution } from '../suspects.js'
+import { decodeResponse, encodeRequest, type TenantResponse } from './messages.js'
 
 export interface RoutePorts {
   readonly clock: Clock
@@ -25,9 +27,22 @@ export interface Limit extends CallOptions {
   readonly untilMs: number
 }
 
-/** The options of one call's attempts, which share `history`. */
+/** What became of a request's earlier attempts. */
+class History {
+  precaution: Precaution | undefined
+  #unanswered = 0
+
+  /** A time limit protects the next host from a loop, but not from a lack of memory. So a command does not run a third time. */
+  readonly record = (error: unknown): never => {
+    if (wasUnanswered(error)) this.precaution = ++this.#unanswered > 1 ? 'lookup' : 'limit'
+    else if (error instanceof BalsaError && error.family === 'unknown') this.precaution ??= 'limit'
+    throw error
+  }
+}
+
+/** The options of one call's attempts. */
 interface Attempt extends Limit {
-  readonly history: { wasLost: boolean }
+  readonly history: History
 }
 
 const resultOf = ({ type, value }: Required<TenantResponse>): CommandResult => ({ ok: type === 'returned', value })
@@ -62,7 +77,7 @@ export class TenantRoute {
   async call(entry: Uint8Array, limit: Limit): Promise<CommandResult> {
     const refusal = this.#pendingBytes.refusal(entry.length)
     if (refusal !== null) throw refusal
-    const options: Attempt = { ...limit, history: { wasLost: false } }
+    const options: Attempt = { ...limit, history: new History() }
     this.#pendingBytes.add(entry.length)
     try {
       return (await this.#line.run(options, (limited) => this.#proposer.propose(entry, limited))).result
@@ -71,25 +86,29 @@ export class TenantRoute {
     }
   }
 
-  /** Returns null if a `watch` has seen no change. */
-  async read(request: TenantRequest, limit: Limit): Promise<GroupAnswer | null> {
-    const payload = encodeRequest(this.#ports.programId, request)
-    const sent = { type: 'service', effect: request.type === 'watch' ? 'wait' : 'read', payload } as const
-    const { value } = await retryCall(this.#ports.clock, limit, (limited) => this.#dispatcher.attempt(sent, limited))
+  /** With `last`, it waits for another value, and returns null if the member has seen none for a while. */
+  async read(reading: Uint8Array, limit: Limit, last?: LastAnswer): Promise<GroupAnswer | null> {
+    const history = new History()
+    const seen = last && { digest: last.digest, version: last.group === this.#group ? last.version : -1 }
+    const attempt = (limited: Limit): Promise<{ readonly value: Uint8Array }> => {
+      const request = { payload: reading, precaution: history.precaution }
+      const payload = encodeRequest(this.#ports.programId, seen ? { ...request, type: 'watch', seen } : { ...request, type: 'read' })
+      return this.#dispatcher.attempt({ type: 'service', effect: seen ? 'wait' : 'read', payload }, limited).catch(history.record)
+    }
+    const { value } = await retryCall(this.#ports.clock, limit, attempt)
     const response = decodeResponse(value)
     return response.type === 'empty' ? null : { result: resultOf(response), version: response.position, group: this.#group }
   }
 
   async #attempt(command: Uint8Array, { history, ...limit }: Attempt): Promise<Proposed<SessionOutcome<CommandResult>>> {
-    const payload = encodeRequest(this.#ports.programId, { type: history.wasLost ? 'lostCall' : 'call', payload: command })
+    const payload = encodeRequest(this.#ports.programId, { type: 'call', precaution: history.precaution, payload: command })
     try {
       const response = decodeResponse((await this.#dispatcher.attempt({ type: 'service', effect: 'command', payload }, limit)).value)
       const place = { index: asIndex(response.position), term: asTerm(0) }
       if (response.type === 'forgotten') return { ...place, result: 'forgotten' }
       return { ...place, result: response.type === 'empty' ? place : { ...place, result: resultOf(response) } }
     } catch (error) {
-      history.wasLost ||= error instanceof BalsaError && error.family === 'unknown'
-      throw error
+      return history.record(error)
     }
   }
 }

@@ -11,6 +11,7 @@ import { LACKING_HINT, lackingMessage } from '../migrator.js'
 import type { Answer } from '../queries.js'
 import type { CommandResult } from '../results.js'
 import type { ProgramId } from '../routing.js'
+import type { Precaution } from '../suspects.js'
 import { decodeRequest, encodeResponse, type TenantResponse } from './messages.js'
 
 type Limit = { readonly untilMs: number }
@@ -40,7 +41,8 @@ export class TenantService implements GroupService {
 
   async serve(request: Uint8Array, limit: Limit): Promise<Uint8Array> {
     const { instance } = this
-    const { program, type, digest, payload } = decodeRequest(request)
+    const { program, type, precaution, payload, seen } = decodeRequest(request)
+    const isLimited = precaution !== undefined
     this.#requireFit(program)
     switch (type) {
       case 'probe':
@@ -48,12 +50,11 @@ export class TenantService implements GroupService {
         this.#requireFit(program)
         return encodeResponse({ type: 'empty' })
       case 'call':
-      case 'lostCall':
-        return encodeResponse(await this.#call(payload, type === 'lostCall', limit))
+        return encodeResponse(await this.#call(payload, precaution, limit))
       case 'read':
-        return encodeResponse(answered(await instance.queries.answer(payload, limit)))
+        return encodeResponse(answered(await instance.queries.answer(payload, limit, isLimited)))
       case 'watch':
-        return encodeResponse(answered(await instance.queries.nextAnswer(payload, digest, limit)))
+        return encodeResponse(answered(await instance.queries.nextAnswer(payload, seen, limit, isLimited)))
     }
   }
 
@@ -66,10 +67,10 @@ export class TenantService implements GroupService {
     if (lacking !== undefined && refusesWhenOutdated) throw new BalsaError('UNSUPPORTED', lackingMessage(lacking), { hint: LACKING_HINT })
   }
 
-  async #call(command: Uint8Array, wasLost: boolean, limit: Limit): Promise<TenantResponse> {
+  async #call(command: Uint8Array, precaution: Precaution | undefined, limit: Limit): Promise<TenantResponse> {
     if (!this.instance.isReady) throw new BalsaError('UNAVAILABLE', 'the member has not run its migrations yet')
     try {
-      const { index, result: outcome } = await this.instance.dispatcher.propose(command, limit, { wasLost })
+      const { index, result: outcome } = await this.instance.dispatcher.propose(command, limit, { precaution })
       if (outcome === 'forgotten') return { type: 'forgotten', position: index }
       this.#onOutcome?.('ok')
       const fits = 'result' in outcome && outcome.result.value.length + RESPONSE_HEADER_BYTES <= MAX_CALL_BYTES

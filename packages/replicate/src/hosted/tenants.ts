@@ -45,10 +45,9 @@ export class Tenants {
       call: (command, args, options) => this.#call(client, command, args, options),
       answer: async (payload, options) => {
         requireFit('a query', payload, Infinity)
-        return (await this.#run(client, options, (route, limit) => route.read({ type: 'read', payload }, limit))) as GroupAnswer
+        return (await this.#run(client, options, (route, limit) => route.read(payload, limit))) as GroupAnswer
       },
-      nextAnswer: (payload, digest) =>
-        this.#run(client, { timeoutMs: CHANGE_WAIT_MS }, (route, limit) => route.read({ type: 'watch', payload, digest }, limit)),
+      nextAnswer: (payload, last) => this.#run(client, { timeoutMs: CHANGE_WAIT_MS }, (route, limit) => route.read(payload, limit, last)),
       isClosing: () => this.isClosing,
     }
     return programCalls(target, this.#setting)

@@ -2,19 +2,24 @@
  * Wakes the leader when a timer is due. Only the leader's clock decides that. If the leader's program is outdated, it asks another member
  * to run the timers.
  *
- *   peer call  the leader's Unix time
- *   response   whether the member has run the timers that are due by then, or the first of them
+ * A timer's command may end its process, and would then end each later leader's. So a new leader that finds timers overdue records that it
+ * suspects the first one, and runs them one at a time. If that leader ends too, the next one finds the culprit first, and postpones it.
+ *
+ *   peer call  `TimerOrder`
+ *   response   `TimerOutcome`
  */
 import { decodeValue, encodeValue } from '@balsa/node/internal'
 import type { Timer } from '@balsa/raft'
 import type { Executor } from '../executor.js'
 import type { MemberContext } from '../member-context.js'
 import type { Migrator } from '../migrator.js'
+import { MAX_TIMERS, type TimerOrder, type TimerOutcome } from './timer-run.js'
 
 const METHOD = 'balsa.replicate.runTimers'
 /** The timers that become due within this time share a batch, so that they leave most batches to the calls. */
 const SPACING_MS = 10
-const RETRY_MS = 1000
+/** The pause after a batch that has not run. After an interruption, it leaves most of the event loop to the rest of the process. */
+const PAUSES_MS = { refused: 1000, interrupted: 4000 }
 /** The longest sleep while a timer is pending. The wall clock may step, or the machine may be suspended. */
 const MAX_SLEEP_MS = 60_000
 
@@ -28,21 +33,27 @@ export class Alarm {
   /** The time that `#timer` waits for. */
   #dueMs = Infinity
   #isStarted = false
+  /** The Unix time of this member's last change of role, and the steps that it has since taken for timers that were due before. */
+  #takeover = { atMs: 0, steps: 0 }
 
   constructor(context: MemberContext, executor: Executor, migrator: Migrator) {
     const { replica } = context
     this.#context = context
     this.#executor = executor
     this.#migrator = migrator
-    replica.handlePeerCalls(METHOD, async (request) => encodeValue(await this.#runHere(decodeValue(request) as number)))
-    replica.on('role', () => this.review())
+    replica.handlePeerCalls(METHOD, async (request) => encodeValue(await this.#runHere(decodeValue(request) as TimerOrder)))
+    replica.on('role', () => this.#takeOver())
     void replica.closed.then(() => this.review())
   }
 
   /** Call it once this member has run its migrations. */
   start(): void {
     this.#isStarted = true
-    this.review()
+    this.#takeOver()
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== null
   }
 
   /** Call it when the timers may have changed. */
@@ -67,6 +78,11 @@ export class Alarm {
     return this.#isStarted && this.#context.isLeader ? this.#context.machine().timers.nextDueMs : Infinity
   }
 
+  #takeOver(): void {
+    this.#takeover = { atMs: this.#context.wallMs(), steps: 0 }
+    this.review()
+  }
+
   #sleep(dueMs: number, delayMs: number): void {
     this.#timer?.cancel()
     this.#dueMs = dueMs
@@ -76,27 +92,36 @@ export class Alarm {
 
   /** Returns how long to pause afterwards. */
   async #runDue(): Promise<number> {
-    const nowMs = this.#context.wallMs()
+    let nowMs = this.#context.wallMs()
     if (this.nextDueMs > nowMs) return 0
     while (this.nextDueMs <= nowMs) {
-      const hasRun = await (this.#migrator.lacking === undefined ? this.#executor.runTimers(nowMs) : this.#runElsewhere(nowMs))
-      if (!hasRun) return RETRY_MS
+      nowMs = this.#context.wallMs()
+      const order = { nowMs, step: this.#nextStep() }
+      const outcome = await (this.#migrator.lacking === undefined ? this.#executor.runTimers(order) : this.#runElsewhere(order))
+      if (outcome !== 'ran') return PAUSES_MS[outcome]
     }
     return SPACING_MS
   }
 
-  async #runHere(nowMs: number): Promise<boolean> {
-    return this.#isStarted && this.#migrator.lacking === undefined && this.#executor.runTimers(nowMs, { isPinned: true })
+  /** Only the timers of the former leader's last batch can have ended it. */
+  #nextStep(): TimerOrder['step'] {
+    const takeover = this.#takeover
+    if (this.nextDueMs >= takeover.atMs || takeover.steps > MAX_TIMERS) return 'batch'
+    return takeover.steps++ === 0 ? 'suspect' : 'first'
   }
 
-  async #runElsewhere(nowMs: number): Promise<boolean> {
+  async #runHere(order: TimerOrder): Promise<TimerOutcome> {
+    return this.#isStarted && this.#migrator.lacking === undefined ? this.#executor.runTimers(order, { isPinned: true }) : 'refused'
+  }
+
+  async #runElsewhere(order: TimerOrder): Promise<TimerOutcome> {
     const { replica } = this.#context
     for (const { id } of replica.status().configuration.members) {
       if (id === replica.id) continue
       // Ignore a failure: another member is asked, or the leader tries again later.
-      const response = await replica.callPeer(id, METHOD, encodeValue(nowMs)).catch(() => null)
-      if (response !== null && decodeValue(response) === true) return true
+      const outcome = await replica.callPeer(id, METHOD, encodeValue(order)).then(decodeValue, () => 'refused')
+      if (outcome !== 'refused') return outcome as TimerOutcome
     }
-    return false
+    return 'refused'
   }
 }

@@ -8,24 +8,40 @@ import { decodeCall } from '../call-entry.js'
 import type { MemberContext } from '../member-context.js'
 import { errorOf } from '../results.js'
 import { NO_CHANGES } from '../state/changes.js'
+import { SUSPECT_LIMIT_MS } from '../suspects.js'
 import type { QueuedTimer, StoredTimer } from './timer-table.js'
 
-const MAX_TIMERS = 256
+export interface TimerOrder {
+  /** The leader's Unix time. */
+  readonly nowMs: number
+  /** Whether to run a batch of timers or only the first one, or to record that the first one may have ended the former leader. */
+  readonly step: 'batch' | 'first' | 'suspect'
+}
+
+/** `refused`: this member may not run timers, or the log has refused the batch. */
+export type TimerOutcome = 'ran' | 'interrupted' | 'refused'
+
+export const MAX_TIMERS = 256
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 300_000
 const MAX_MESSAGE_LENGTH = 1000
 
+/** A timer that has failed in another way has not ended its process. */
+const cleared = ({ timer: { isSuspected: _, ...timer }, ...queued }: QueuedTimer): QueuedTimer => ({ ...queued, timer })
+
 export class TimerRun {
   readonly #context: MemberContext
   readonly #nowMs: number
+  readonly #step: TimerOrder['step']
   readonly #due: readonly QueuedTimer[]
   #failed: (readonly [key: string, timer: StoredTimer])[] = []
   #current: QueuedTimer | undefined
 
-  constructor(context: MemberContext, nowMs: number) {
+  constructor(context: MemberContext, { nowMs, step }: TimerOrder) {
     this.#context = context
     this.#nowMs = nowMs
-    this.#due = context.machine().timers.dueBy(nowMs, MAX_TIMERS)
+    this.#step = step
+    this.#due = context.machine().timers.dueBy(nowMs, step === 'batch' ? MAX_TIMERS : 1)
   }
 
   get isEmpty(): boolean {
@@ -36,6 +52,7 @@ export class TimerRun {
     /** The keys that an earlier timer of this batch has set or cancelled. */
     const changed = new Set<string>()
     for (const queued of this.#due) {
+      if (this.#step === 'suspect') return this.#writeSuspicion(batch, queued)
       if (changed.has(queued.key)) continue
       this.#current = queued
       const { result, changes } = batch.run(queued.timer)
@@ -43,15 +60,16 @@ export class TimerRun {
       for (const [key] of changes.timers ?? []) changed.add(key)
       const hasRoom = result.ok
         ? batch.write({ changes: { ...changes, timers: [[queued.key, null], ...(changes.timers ?? [])] } })
-        : this.#writeFailure(batch, queued, messageOf(errorOf(result)))
+        : this.#writeFailure(batch, cleared(queued), messageOf(errorOf(result)))
       if (!hasRoom) return
     }
   }
 
   /** Call it with a new batch if `writeRecords` was interrupted. The timers before the interrupted one run again. */
-  writeInterruption(batch: Batch, afterMs: number): void {
+  writeInterruption(batch: Batch): void {
     this.#failed = []
-    if (this.#current !== undefined) this.#writeFailure(batch, this.#current, `the command was interrupted after ${afterMs} ms`)
+    if (this.#current !== undefined)
+      this.#writeFailure(batch, cleared(this.#current), `the command was interrupted after ${SUSPECT_LIMIT_MS} ms`)
   }
 
   /** Call it once the batch has taken effect. */
@@ -63,9 +81,16 @@ export class TimerRun {
     }
   }
 
-  #writeFailure(batch: Batch, { key, timer }: QueuedTimer, message: string): boolean {
+  /** The first suspicion is only recorded, because most leaders end for other reasons. */
+  #writeSuspicion(batch: Batch, queued: QueuedTimer): void {
+    const { key, timer } = queued
+    if (timer.isSuspected === true) this.#writeFailure(batch, queued, 'the command may have ended the processes that ran it', MAX_RETRY_MS)
+    else batch.write({ changes: { ...NO_CHANGES, timers: [[key, { ...timer, isSuspected: true }]] } })
+  }
+
+  #writeFailure(batch: Batch, { key, timer }: QueuedTimer, message: string, leastMs = FIRST_RETRY_MS): boolean {
     const earlier = timer.failure?.attempts ?? 0
-    const retryAtMs = this.#nowMs + Math.min(FIRST_RETRY_MS * 2 ** earlier, MAX_RETRY_MS)
+    const retryAtMs = this.#nowMs + Math.min(leastMs * 2 ** earlier, MAX_RETRY_MS)
     const failed = { ...timer, failure: { attempts: earlier + 1, retryAtMs, message: message.slice(0, MAX_MESSAGE_LENGTH) } }
     this.#failed.push([key, failed])
     return batch.write({ changes: { ...NO_CHANGES, timers: [[key, failed]] } })

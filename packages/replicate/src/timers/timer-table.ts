@@ -6,6 +6,8 @@ export interface StoredTimer {
   readonly atMs: number
   /** The encoded `CallEntry` to run. */
   readonly command: Uint8Array
+  /** Set once a new leader has found it overdue and first in line. It may have ended the former leader's process. */
+  readonly isSuspected?: true
   /** Present once the command has failed. */
   readonly failure?: { readonly attempts: number; readonly retryAtMs: number; readonly message: string }
 }

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { testHost } from '../hosted/test-host.js'
 import { HOLD_MS, type Seats, seats } from '../seats.test-support.js'
+import { simulate } from '../simulation/simulate.js'
 import { testCluster } from '../test-cluster.js'
 import { timers } from './timers.js'
 
@@ -130,4 +131,38 @@ it('refuses timers while a member is held at the previous cluster version, and r
   expect(cluster.status(await cluster.leader()).clusterVersion).toBe(6)
   await cluster.commands.hold('A1', 'ann')
   expect(cluster.status(await cluster.leader()).clusterVersion).toBe(9)
+})
+
+it('postpones a timer that ends every process that runs it, and runs the others', async () => {
+  const programOf = (member: number) => {
+    const exit = (): void => simulation.processes.exit(member)
+    const plan = (): void => timers.set('exit', timers.now() + 500, exit)
+    return { ...seats, commands: { ...seats.commands, exit, plan } }
+  }
+  const simulation = await simulate<Seats>(programOf)
+  const { cluster, processes, call, restart, states } = simulation
+  await call(1, 'hold', 'before', 'ann', 450)
+  await call(1, 'plan')
+  await call(1, 'hold', 'after', 'ann', 550)
+  let exits = 0
+  for (let step = 0; step < 100; step++) {
+    await cluster.advance(200)
+    exits += processes.frozen.length
+    for (const member of processes.frozen.splice(0)) await restart(member)
+  }
+  const [state] = await states()
+  expect(exits).toBeOneOf([2, 3])
+  expect(state?.lapsed.map(([seat]) => seat)).toEqual(['before', 'after'])
+  expect(simulation.errors.join()).toMatch(/"key":"exit".*may have ended the processes/)
+})
+
+it('runs the other timers while one keeps setting itself for a time in the past', async () => {
+  function again(state: Seats): void {
+    if (state.lapsed.length === 0) timers.set('again', 0, again)
+  }
+  const cluster = await testCluster({ ...seats, commands: { ...seats.commands, again } })
+  await cluster.commands.hold('A1', 'ann', 300)
+  await cluster.commands.again()
+  await cluster.advance(1000)
+  expect(await cluster.queries.held()).toEqual([])
 })

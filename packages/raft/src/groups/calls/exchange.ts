@@ -34,6 +34,13 @@ const LATE_MS = 3000
 const BYTES_PER_MS = 100
 const CHECK_MS = 1000
 
+/** The errors of requests that got no response. */
+const lostErrors = new WeakSet<object>()
+
+/** Whether a request has failed with this error, or its cause, because no response came. Its member's process may have hung or ended. */
+export const wasUnanswered = (error: unknown): boolean =>
+  error instanceof BalsaError && (lostErrors.has(error) || wasUnanswered(error.cause))
+
 export class Exchange {
   /** The address of the responses. It is random, so that none that was meant for an earlier process arrives. */
   readonly id: MemberId
@@ -109,6 +116,7 @@ export class Exchange {
       const sent = this.#sent.get(ref)
       if (sent === undefined || !isLost(sent)) continue
       const error = new BalsaError('OUTCOME_UNKNOWN', `${reason}: the member on ${sent.target.hostName} may have run the call`)
+      lostErrors.add(error)
       this.#end(ref, { type: 'failed', error }, false)
     }
   }
