@@ -105,6 +105,10 @@ const HOST_CALLBACKS = {
   'Host.on.listener': (host, spy, name) => host.on('opened', spy) && other(() => host.create(name)),
 }
 
+const TENANT_CALLBACKS = {
+  'TenantMember.read.reader': (member, spy) => member.read(spy),
+}
+
 const TEST_CLUSTER_CALLBACKS = {
   'ReplicatedTestCluster.read.reader': (cluster, spy) => cluster.read(spy),
   'ReplicatedTestCluster.query.reader': (cluster, spy) => cluster.query(1, spy),
@@ -118,12 +122,14 @@ const TEST_CLUSTER_CALLBACKS = {
 /** Callbacks outside the tables. */
 const OTHERS = [
   // The tests below check these options.
-  /^(Logger|GivenMigration|Definition\.(commands|migrations)|(NodeReplica|Host)Options\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
+  /^(Logger|GivenMigration|Definition\.(commands|queries|migrations)|(NodeReplica|Host)Options\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
   /^(DiskTestOptions\.(open|fingerprint)|DiskMachineFixture\.open|Replica\.onSnapshotFailure\.listener)$/,
   // The parts of a state machine, which only the member's own loops call.
   /^(StateMachine|DiskStateMachine|DiskState|ResultCodec|DurableState|StateTransfer|IncomingState|SharedState)\./,
   // A conformance case calls these itself, like `open`, and shares no queue with other callers.
   /^(StateMachineFixture\.(dispose|equal)|diskMachineConformance\.fixture)$/,
+  // One of the commands, which only names it.
+  /^Timers\.set\.command$/,
   // Needs a disk that hangs. It is guarded like every method of a replica.
   /^Replica\.onStall\.listener$/,
 ]
@@ -146,7 +152,14 @@ const PORTS = [
 
 test('this file lists every callback of the public API', async () => {
   const { publicCallbacks } = await import('./public-callbacks.mjs')
-  const tables = { ...STORE_CALLBACKS, ...REPLICATE_CALLBACKS, ...REPLICA_CALLBACKS, ...HOST_CALLBACKS, ...TEST_CLUSTER_CALLBACKS }
+  const tables = {
+    ...STORE_CALLBACKS,
+    ...REPLICATE_CALLBACKS,
+    ...REPLICA_CALLBACKS,
+    ...HOST_CALLBACKS,
+    ...TENANT_CALLBACKS,
+    ...TEST_CLUSTER_CALLBACKS,
+  }
   const listed = Object.keys(tables).flatMap((names) => names.split(' '))
   assert.deepEqual(
     publicCallbacks(PORTS).filter((name) => !OTHERS.some((pattern) => pattern.test(name))),
@@ -302,6 +315,20 @@ test("Host: a group's machine is made in the opener's context, and runs in none"
   await other(async () => (await host.group('acme')).propose(Uint8Array.of(1)))
   assert.deepEqual({ given: [...given], applied: [...applied] }, { given: ['opener'], applied: [undefined] })
   await checkAll(HOST_CALLBACKS, host)
+})
+
+test("Host: a program's commands and queries see no context, and its logger that of the opener", LIMIT, async (context) => {
+  const { directory, members, keep } = await site(context)
+  const logged = new Set()
+  const options = { ...PROGRAM, version: 1, queries: { user }, id: 'a', hosts: { a: members.a }, insecure: true, dataDir: directory }
+  const host = keep(await as('opener', () => Host.open({ ...options, logger: loggerTo(logged) })))
+  await other(() => host.create('acme'))
+  const acme = host.tenant('acme')
+  const firstValue = async () => (await acme.subscribe('user', []).next()).value
+  await released('calls', () => Promise.all([acme.commands.add(), acme.queries.user(), firstValue()]))
+  const seen = { command: await other(acme.commands.user), query: await other(acme.queries.user), subscription: await other(firstValue) }
+  assert.deepEqual({ ...seen, logged: [...logged] }, { command: undefined, query: undefined, subscription: undefined, logged: ['opener'] })
+  await checkAll(TENANT_CALLBACKS, await host.group('acme'))
 })
 
 test('testCluster follows the same rule', LIMIT, async () => {

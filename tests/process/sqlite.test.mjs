@@ -80,7 +80,7 @@ test("the commands of the ledger's page work, and so does an imported database",
 
 test("the groups guide's host finds its group again after a restart", async () => {
   const [port] = await freePorts(1)
-  const code = codeOf('docs/groups.md#create-and-use-groups', 'js')
+  const code = codeOf('docs/groups.md#your-own-state-machine', 'js')
   writeFileSync(join(cwd, 'groups.mjs'), code.replace('7001', port).replace("'data/", "'groups/"))
   for (const visits of [1, 2])
     assert.equal(await succeed(['env', `BALSA_SECRET=${'s'.repeat(32)}`, ...NODE, 'groups.mjs'], { cwd }), `${visits} [ 'acme' ]\n`)
