@@ -53,6 +53,8 @@ const CHECK_MS = 5000
 const HOST = 0 as MemberId
 /** Opening takes memory that the process then keeps. A member that waits, as for a repair, counts only for `RETRY_MS`. */
 const MAX_OPENING = 32
+/** A pass looks at every group. Passes are this far apart for each group, so that opening all of them takes linear time. */
+const PASS_GAP_MS = 0.05
 const STEP: CallOptions = { timeoutMs: 5000 }
 
 interface Hooks {
@@ -96,6 +98,9 @@ export class Reconciler<Opened extends OpenedMember> {
   #hasSwept = false
   #opening = 0
   #isPassDue = false
+  #nextPassMs = -Infinity
+  /** Whether the preferred leaders have been found even since the list last changed. */
+  #isEven = false
   #isPolling = false
   #isClosed = false
 
@@ -121,18 +126,26 @@ export class Reconciler<Opened extends OpenedMember> {
       onMachine: (version) => (this.machineVersion = Math.min(version, this.machineVersion ?? version)),
     }
     this.#leftovers = new Leftovers(ports, (group) => hooks.untilServing(group, { untilMs: clock.now() + CHECK_MS }))
-    ports.list.onChange = this.schedule
+    ports.list.onChange = () => {
+      this.#isEven = false
+      this.schedule()
+    }
     this.schedule()
     void this.#checkRegularly()
   }
 
   readonly schedule = (): void => {
     if (this.#isPassDue || this.#isClosed) return
-    this.#isPassDue = true
-    this.#ports.clock.defer(() => {
+    const { clock, list } = this.#ports
+    const pass = (): void => {
       this.#isPassDue = false
       if (!this.#isClosed) this.#pass()
-    })
+      this.#nextPassMs = clock.now() + PASS_GAP_MS * list.groups.size
+    }
+    const waitMs = Math.floor(this.#nextPassMs - clock.now())
+    this.#isPassDue = true
+    if (waitMs > 0) void this.#pause(waitMs).then(pass)
+    else clock.defer(pass)
   }
 
   /** Changes the list. Throws the list's refusal, or the errors of `propose`. */
@@ -223,8 +236,9 @@ export class Reconciler<Opened extends OpenedMember> {
       this.#step(`declare ${machineVersion}`, HOST, () =>
         this.record({ type: 'declare', declaration: { host, maxGroups, machineVersion, zone } }),
       )
-    if (!this.#steps.has(`spread ${HOST}`) && list.findUneven() !== undefined)
-      this.#step('spread', HOST, () => this.record({ type: 'spread' }))
+    if (this.#isEven || this.#steps.has(`spread ${HOST}`)) return
+    this.#isEven = list.findUneven() === undefined
+    if (!this.#isEven) this.#step('spread', HOST, () => this.record({ type: 'spread' }))
   }
 
   /** Each directory was recorded before it was made. So a list that catches up after they were found lacks only those that have ended. */
