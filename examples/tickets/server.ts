@@ -13,7 +13,7 @@ const host = await Host.open({
   hosts: JSON.parse(HOSTS) as Record<string, string>,
   dataDir: `./data/${id}`,
   replicas: Number(REPLICAS),
-  joinAs,
+  ...(joinAs !== undefined && { joinAs }),
   replaceLostDisk: process.env['REPLACE_LOST_DISK'] === '1',
 })
 export type Tickets = typeof host

@@ -61,7 +61,7 @@ export class Batch {
     const entry = decodeCall(call)
     const [, , , id] = entry
     if (id === undefined) return { call, ...this.run(call, entry) }
-    const fingerprint = fingerprintOf(call)
+    const fingerprint = fingerprintOf(call.command)
     const known = this.#requests?.get(id) ?? this.#machine.requests.find(id)
     if (known?.fingerprint === fingerprint) return { call, result: known.result, changes: NO_CHANGES, isRepeated: true }
     const refusal = known === undefined ? this.#refusalOfNewId() : reusedId(id)

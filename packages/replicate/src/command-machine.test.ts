@@ -2,6 +2,7 @@ import { asIndex, asTerm } from '@balsa/raft'
 import { REPLICATE_TAG } from '@balsa/raft/internal'
 import { ByteWriter } from '@balsa/util/internal'
 import { describe, expect, it } from 'vitest'
+import { decodeCall } from './call-entry.js'
 import { CommandMachine } from './command-machine.js'
 import { type LogEntry, writeRecord } from './entries.js'
 import { type Commands, readProgram } from './program.js'
@@ -47,7 +48,7 @@ function machineWith(commands: Commands<{ n: number }> = { next }) {
         new ByteWriter(),
         { session: 1, sequence, floor: 0, sinceIndex: 0, command: encodeValue(['call', 'next', []]) },
       ]
-      writeRecord(writer, { call, ...machine.withDraft((draft) => machine.run(call, draft)) })
+      writeRecord(writer, { call, ...machine.withDraft((draft) => machine.run(decodeCall(call), draft)) })
       return writer.take()
     },
   }

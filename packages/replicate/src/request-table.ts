@@ -5,7 +5,6 @@
  * an id, and neither can an outage, during which no client could retry.
  */
 import { hash } from 'node:crypto'
-import type { EncodedCall } from './call-entry.js'
 import type { CommandResult } from './results.js'
 
 /** What a record says about its call's request id. */
@@ -37,7 +36,7 @@ const FINGERPRINT_LENGTH = 22
 const bytesOf = (id: string, [, , , result]: Kept): number => OVERHEAD_BYTES + id.length + result.length
 
 /** Returns 132 bits of a hash of the command's name and arguments. */
-export const fingerprintOf = ({ command }: EncodedCall): string => hash('sha256', command, 'base64').slice(0, FINGERPRINT_LENGTH)
+export const fingerprintOf = (command: Uint8Array): string => hash('sha256', command, 'base64').slice(0, FINGERPRINT_LENGTH)
 
 export const bytesOfRequest = ([id]: NewRequest, { value }: CommandResult): number => OVERHEAD_BYTES + id.length + value.length
 

@@ -1,8 +1,16 @@
 /** Knows which command or migration is running, for the calls that it makes without its state argument. */
 import { BalsaError } from '@balsa/raft'
+import type { Program } from './program.js'
 import type { InspectingCode } from './state/transaction.js'
 import type { TimerChange } from './timers/timer-table.js'
-import type { TimerScope } from './timers/timers.js'
+
+/** What the member that runs a command knows about timers. */
+export interface TimerScope {
+  readonly program: Program
+  nowMs(): number
+  /** Throws FEATURE_UNAVAILABLE if a member could not apply a change of the timers. */
+  requireSupport(): void
+}
 
 export interface RunningCode {
   readonly name: string

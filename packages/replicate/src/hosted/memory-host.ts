@@ -27,7 +27,7 @@ export interface MemoryHostPorts {
   readonly random: Random
   readonly logger: Logger
   /** Called for each group. */
-  newMember(group: string): { readonly stateMachine: Settings['stateMachine']; start(replica: Replica): GroupService }
+  readonly newMember: (group: string) => { readonly stateMachine: Settings['stateMachine']; start(replica: Replica): GroupService }
 }
 
 export interface MemoryMember extends OpenedMember {
@@ -64,7 +64,9 @@ async function startMember(
   return {
     replica,
     closed: lifecycle.stopped,
-    close: async (options) => void (await Promise.all([replica.close(options), lifecycle.close({})])),
+    close: async (options) => {
+      await Promise.all([replica.close(options), lifecycle.close({})])
+    },
   }
 }
 

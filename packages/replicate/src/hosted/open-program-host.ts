@@ -55,17 +55,15 @@ export async function openProgramHost(options: ProgramHostOptions<object, Comman
   const program = readProgram(options, options.limits?.maxCommandBytes)
   requireVersion('Host.open', program)
   const ports = { clock: new NodeClock(), random: new NodeRandom(), programId: encodeValue(programIdOf(program)) }
-  const {
-    client: _,
-    [PORTABLE_CLIENT]: clientOf,
-    ...host
-  } = await openCheckedHost({
+  const { [PORTABLE_CLIENT]: clientOf, ...host } = await openCheckedHost({
     ...options,
     snapshots: { maxLogBytes: MAX_LOG_BYTES, ...replicaTuning(options).snapshots },
     maxClusterVersion: Math.max(OLDEST_SERVED_VERSION, program.maxClusterVersion),
     busyPolling: false,
     machines: { program: hosted(program, ports) },
   })
+  // Bytes that a client proposes would not be entries of the program.
+  Reflect.deleteProperty(host, 'client')
   const logger = options.logger ?? errorsAsWarnings((text) => process.emitWarning(`Host.open: ${options.dataDir}: ${text}`, 'BalsaWarning'))
   const tenants = new Tenants({ ...ports, program, timeoutMs, logger, clientOf })
   const close = (): Promise<void> => {

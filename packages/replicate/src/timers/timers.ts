@@ -3,17 +3,8 @@ import { types } from 'node:util'
 import { cloneState } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
 import { encodeCall, requireKey } from '../call-entry.js'
-import type { Program } from '../program.js'
-import { runningCode } from '../running-code.js'
+import { type RunningCode, runningCode } from '../running-code.js'
 import type { TimerChange } from './timer-table.js'
-
-/** What the member that runs a command knows about timers. */
-export interface TimerScope {
-  readonly program: Program
-  nowMs(): number
-  /** Throws FEATURE_UNAVAILABLE if a member could not apply a change of the timers. */
-  requireSupport(): void
-}
 
 /** Lets a command or a migration schedule commands. Its calls are part of that command's transaction, and work nowhere else. */
 export interface Timers {
@@ -38,7 +29,7 @@ export interface Timers {
   cancel(key: string): void
 }
 
-function running(call: string): NonNullable<ReturnType<typeof runningCode>> {
+function running(call: string): RunningCode {
   const code = runningCode()
   if (code === null) throw new BalsaError('INVALID', `timers.${call} works only while a command or a migration runs`)
   return code
