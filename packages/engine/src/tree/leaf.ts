@@ -6,10 +6,21 @@
 import { type ByteString, keyToString, MAX_TABLE_KEY_BYTES } from '@balsa/machine/internal'
 import { invariant } from '@balsa/util/internal'
 import { copy, setU16, u16At } from '../files/pointer.js'
+import { childIndex } from './node.js'
 
 const HEADER_BYTES = 6
 const MAX_CELL_BYTES = 0xffff
 const MAX_REMEMBERED_KEY_BYTES = 128
+const ENTRIES_PER_SECTION = 8
+/** A leaf gets an index once its seeks have passed this many entries without a change of its layout, so that building it pays. */
+const PASSED_FOR_INDEX = 1024
+
+/** Divides a leaf in memory into sections, as a branch divides its keys among its children. */
+interface Sections {
+  /** For each section but the first: its first key, up to and including the first byte that differs from the previous key. */
+  readonly separators: ByteString[]
+  readonly starts: number[]
+}
 
 /** The place of a key in a leaf: its entry, or the entry before which it belongs. */
 export class Position {
@@ -47,6 +58,8 @@ export class Leaf {
   /** The last seek's key and position. Keys often repeat or ascend, and such a seek resumes there. A change before it resets `at` to 0. */
   #lastKey: ByteString = ''
   readonly #last = new Position()
+  #sections: Sections | null = null
+  #passedEntries = 0
 
   constructor(capacity: number) {
     this.bytes = new Uint8Array(capacity)
@@ -79,10 +92,8 @@ export class Leaf {
     const { bytes, length } = this
     const view = this.#view
     const last = this.#last
-    const sharedBefore = last.at === 0 ? -1 : sharedIfAfter(key, this.#lastKey, last.sharedBefore)
-    let at = sharedBefore < 0 ? 0 : last.at
-    let index = sharedBefore < 0 ? 0 : last.index
-    let matched = Math.max(0, sharedBefore)
+    this.#chooseStart(key)
+    let { at, index, sharedBefore: matched } = last
     let same = 0
     position.isFound = false
     for (let suffix = 0; at < length; at += HEADER_BYTES + suffix + view.getUint16(at + 4, true), index++) {
@@ -101,12 +112,49 @@ export class Leaf {
       if (order >= 0) break
       matched = same
     }
+    if (this.#sections === null) this.#countPassed(index - last.index)
     this.#lastKey = key.length <= MAX_REMEMBERED_KEY_BYTES ? key : ''
     last.at = this.#lastKey === '' ? 0 : at
     position.at = at
     position.index = last.index = index
     position.sharedBefore = last.sharedBefore = matched
     position.sharedAfter = same
+  }
+
+  /** Moves `#last` to a position that is not after that of `key`. */
+  #chooseStart(key: ByteString): void {
+    const last = this.#last
+    if (last.at > 0 && key === this.#lastKey) return
+    const sections = this.#sections
+    const section = sections === null ? 0 : childIndex(sections, key)
+    if (sections !== null && section > 0) {
+      const separator = sections.separators[section - 1] as ByteString
+      last.at = sections.starts[section] as number
+      last.index = section * ENTRIES_PER_SECTION
+      last.sharedBefore = sharedIfAfter(key, separator, separator.length - 1)
+      return
+    }
+    last.sharedBefore = last.at === 0 ? -1 : sharedIfAfter(key, this.#lastKey, last.sharedBefore)
+    if (last.sharedBefore < 0) last.at = last.index = last.sharedBefore = 0
+  }
+
+  #countPassed(entries: number): void {
+    this.#passedEntries += entries
+    if (this.#passedEntries >= PASSED_FOR_INDEX) this.#sections = this.#divide()
+  }
+
+  /** The last section begins before the first separator that is too long to keep. */
+  #divide(): Sections {
+    const sections: Sections = { separators: [], starts: [0] }
+    for (let at = 0, index = 0; at < this.length; at = this.cellEnd(at), index++) {
+      this.#decodeKey(at)
+      if (index === 0 || index % ENTRIES_PER_SECTION !== 0) continue
+      const shared = u16At(this.bytes, at)
+      if (shared >= MAX_REMEMBERED_KEY_BYTES) break
+      sections.separators.push(decodedKey(shared + 1))
+      sections.starts.push(at)
+    }
+    return sections
   }
 
   /** The keys and positions of the entries numbered `from` up to, but not including, `to`. */
@@ -207,6 +255,8 @@ export class Leaf {
   #splice(at: number, removed: number, added: number): void {
     // A cell is never empty, so a change at `#last.at` leaves the entries before it alone.
     if (at < this.#last.at) this.#last.at = 0
+    this.#sections = null
+    this.#passedEntries = 0
     if (added === removed) return
     const length = this.length + added - removed
     if (length > this.bytes.length) {

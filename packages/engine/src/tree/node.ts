@@ -69,7 +69,7 @@ export class NodeLink implements Pointer {
 /** The root of each table, in the order of TABLES; null for an empty table. */
 export type Roots = readonly (NodeLink | null)[]
 
-export function childIndex({ separators }: Branch, key: ByteString): number {
+export function childIndex({ separators }: Pick<Branch, 'separators'>, key: ByteString): number {
   let low = 0
   for (let high = separators.length; low < high;) {
     const middle = (low + high) >>> 1
