@@ -9,6 +9,8 @@ import { diskFullBehind } from './disk-space.js'
 const NAME = 'spare-0.tmp'
 /** The reserve file is synced after this many bytes, because many dirty pages would delay the log's next fsync. */
 const CHUNK_BYTES = 1024 * 1024
+/** V8 optimizes a short loop that is called often much sooner than one long loop. */
+const WORDS_PER_CALL = 64
 
 export interface ReservePorts {
   /** Must fail on a full disk, not wait. */
@@ -19,15 +21,21 @@ export interface ReservePorts {
 
 /** The reserve holds random data, because a compressing file system would allocate nothing for zeros. */
 function noiseOf(bytes: number, random: Random): ArrayBuffer {
-  const words = Math.ceil(bytes / 4)
-  const noise = new Int32Array(words)
-  // Marsaglia's xorshift. It needs no call, which would be slow in a loop that runs too seldom to be fully optimized.
-  for (let at = 0, word = (random.next() * 2 ** 32) | 1; at < words; at++) {
+  const noise = new Int32Array(Math.ceil(bytes / 4))
+  let word = (random.next() * 2 ** 32) | 1
+  for (let at = 0; at < noise.length; at += WORDS_PER_CALL) word = fillNoise(noise, at, Math.min(noise.length, at + WORDS_PER_CALL), word)
+  return noise.buffer
+}
+
+/** Marsaglia's xorshift. Returns the last word, which is the seed of the next ones. */
+function fillNoise(noise: Int32Array, from: number, to: number, seed: number): number {
+  let word = seed
+  for (let at = from; at < to; at++) {
     word ^= word << 13
     word ^= word >>> 17
     noise[at] = word ^= word << 5
   }
-  return noise.buffer
+  return word
 }
 
 /**
