@@ -10,6 +10,7 @@ const SHORT_BYTES = 64
 /** Below this a copy is cheaper than new memory for what comes next. */
 const COPY_LIMIT_BYTES = 1024
 const TWO_32 = 0x1_0000_0000
+const MAX_INT32 = 0x7fff_ffff
 /** 2^53 - 1 has 53 bits: 8 groups of 7. */
 const MAX_VARINT_BYTES = 8
 
@@ -122,21 +123,25 @@ export class ByteWriter {
 
   /** 1 to 8 bytes that hold a safe integer >= 0. */
   varint(value: number): void {
-    requireUnsigned(value, Number.MAX_SAFE_INTEGER)
     this.reserve(MAX_VARINT_BYTES)
+    let rest = value & MAX_INT32
+    if (rest !== value) rest = this.#lowGroups(value)
     const buffer = this.#buffer
     let at = this.#length
-    let rest = value
-    while (rest > 0x7fff_ffff) {
-      buffer[at++] = (rest & 0x7f) | 0x80
-      rest = Math.floor(rest / 128)
-    }
     while (rest > 0x7f) {
       buffer[at++] = (rest & 0x7f) | 0x80
       rest >>>= 7
     }
     buffer[at++] = rest
     this.#length = at
+  }
+
+  /** Writes the first bytes of a varint, until the rest fits 31 bits, and returns that rest. Most numbers need none of this arithmetic. */
+  #lowGroups(value: number): number {
+    requireUnsigned(value, Number.MAX_SAFE_INTEGER)
+    let rest = value
+    for (; rest > MAX_INT32; rest = Math.floor(rest / 128)) this.#buffer[this.#length++] = (rest & 0x7f) | 0x80
+    return rest | 0
   }
 
   /** Length as varint, then the bytes. */
