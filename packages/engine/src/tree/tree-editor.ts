@@ -29,6 +29,9 @@ export class TreeEditor {
   /** The leaf that `seek` has reached. This version owns it and may change it in place. */
   leaf: Leaf = NO_LEAF
   readonly position: Position = new Position()
+  /** The bounds of the key's cell in the leaf, once `seek` has found it or `resize` has created it. */
+  cellStart = 0
+  cellEnd = 0
   readonly #version: TreeVersion
   readonly #table: number
   /** By height: the links from the leaf up to the root, and the child taken at each branch. */
@@ -39,14 +42,6 @@ export class TreeEditor {
   constructor(version: TreeVersion, table: number) {
     this.#version = version
     this.#table = table
-  }
-
-  get cellStart(): number {
-    return this.leaf.cellStart(this.position.at)
-  }
-
-  get cellEnd(): number {
-    return this.leaf.cellEnd(this.position.at)
   }
 
   /** Finds the key, and copies the shared nodes on its path. Returns whether the key exists. Seeking the same key again costs nothing. */
@@ -73,7 +68,13 @@ export class TreeEditor {
     this.#path[0] = link
     this.leaf = link.node as Leaf
     this.leaf.seek(key, this.position)
+    if (this.position.isFound) this.#locateCell()
     return this.position.isFound
+  }
+
+  #locateCell(): void {
+    this.cellStart = this.leaf.cellStart(this.position.at)
+    this.cellEnd = this.leaf.cellEnd(this.position.at)
   }
 
   #own(link: NodeLink): NodeLink {
@@ -98,9 +99,12 @@ export class TreeEditor {
     if (version.roots[this.#table] === null) this.#plant()
     const { leaf, position } = this
     const { length, bytes } = leaf
-    if (position.isFound) leaf.resizeCell(position.at, cellBytes)
-    else {
+    if (position.isFound) {
+      leaf.resizeCell(position.at, cellBytes)
+      this.cellEnd = this.cellStart + cellBytes
+    } else {
       leaf.insert(this.#key as ByteString, position, cellBytes)
+      this.#locateCell()
       position.isFound = true
       for (const link of this.#path) link.count += 1
     }
