@@ -56,6 +56,8 @@ export class AppliedRecord {
     writer.string(options.bootId ?? '')
     this.#options = options
     this.#boot = options.crc32(writer.view())
+    this.#view.setUint32(8, this.#boot)
+    this.#view.setFloat64(12, options.incarnation)
   }
 
   /** Opens or creates the record. `lastIndex` is the last index of the recovered log. */
@@ -142,8 +144,6 @@ export class AppliedRecord {
     const view = this.#view
     this.#last = point
     view.setUint32(4, flags | (point.isExact ? FLAG.exact : 0))
-    view.setUint32(8, this.#boot)
-    view.setFloat64(12, this.#options.incarnation)
     view.setFloat64(20, point.index)
     view.setFloat64(28, point.term)
     view.setFloat64(36, point.memberTerm)
