@@ -34,15 +34,25 @@ export const pointerAt = (bytes: Uint8Array, at: number): Pointer => ({
   crc: u32At(bytes, at + 12),
 })
 
-export function setPointer(bytes: Uint8Array, at: number, { segment, offset, length, crc }: Pointer): void {
-  setU32(bytes, at, segment)
-  setU32(bytes, at + 4, offset)
-  setU32(bytes, at + 8, length)
-  setU32(bytes, at + 12, crc)
+export function setPointer(view: DataView, at: number, { segment, offset, length, crc }: Pointer): void {
+  view.setUint32(at, segment, true)
+  view.setUint32(at + 4, offset, true)
+  view.setUint32(at + 8, length, true)
+  view.setUint32(at + 12, crc, true)
 }
 
-/** Copies between different arrays. For a few bytes, a loop is cheaper than the view that `set` needs. */
+/** Copies a few bytes between different buffers, four at a time. */
+export function copyWords(from: DataView, fromAt: number, to: DataView, toAt: number, length: number): void {
+  let at = 0
+  for (; at + 4 <= length; at += 4) to.setInt32(toAt + at, from.getInt32(fromAt + at, true), true)
+  for (; at < length; at++) to.setUint8(toAt + at, from.getUint8(fromAt + at))
+}
+
+/** Up to this length, a loop is cheaper than the view that `set` needs. */
+export const SHORT_COPY_BYTES = 64
+
+/** Copies between different arrays. */
 export function copy(from: Uint8Array, fromAt: number, to: Uint8Array, toAt: number, length: number): void {
-  if (length > 64) to.set(length === from.length ? from : from.subarray(fromAt, fromAt + length), toAt)
+  if (length > SHORT_COPY_BYTES) to.set(length === from.length ? from : from.subarray(fromAt, fromAt + length), toAt)
   else for (let at = 0; at < length; at++) to[toAt + at] = from[fromAt + at] as number
 }

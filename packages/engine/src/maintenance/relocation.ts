@@ -79,7 +79,7 @@ export class Relocation {
   }
 
   /** Copies the values that the leaf points to at offsets `parts` to a new segment. Returns false if the step's byte budget ran out. */
-  #move({ bytes }: Leaf, parts: readonly number[]): boolean {
+  #move({ bytes, view }: Leaf, parts: readonly number[]): boolean {
     const { changes, nodes } = this.#tables
     const until = changes.valueBytes + nodes.limits.chunkBytes
     for (const part of parts) {
@@ -88,7 +88,7 @@ export class Relocation {
       const value = this.#tables.scratch(from.length) ?? new Uint8Array(from.length)
       nodes.segments.read(from, value)
       const to = nodes.segments.append('moved', value)
-      setPointer(bytes, part + TAG_BYTES, to)
+      setPointer(view, part + TAG_BYTES, to)
       changes.countValue(from.segment, -from.length)
       changes.countValue(to.segment, to.length)
       changes.valueBytes += to.length

@@ -53,8 +53,8 @@ export class Leaf {
   /** The leaf's buffer. Only the first `length` bytes are in use. */
   bytes: Uint8Array
   length = 0
-  /** For `seek`, which reads three numbers of every entry that it skips. */
-  #view: DataView
+  /** A view of `bytes`, which reads or writes several of them at once. */
+  view: DataView
   /** The last seek's key and position. Keys often repeat or ascend, and such a seek resumes there. A change before it resets `at` to 0. */
   #lastKey: ByteString = ''
   readonly #last = new Position()
@@ -63,7 +63,7 @@ export class Leaf {
 
   constructor(capacity: number) {
     this.bytes = new Uint8Array(capacity)
-    this.#view = new DataView(this.bytes.buffer)
+    this.view = new DataView(this.bytes.buffer)
   }
 
   cellStart(at: number): number {
@@ -89,8 +89,7 @@ export class Leaf {
 
   /** Finds the position of `key`. Most entries are skipped by their shared prefix length alone, without a comparison of bytes. */
   seek(key: ByteString, position: Position): void {
-    const { bytes, length } = this
-    const view = this.#view
+    const { bytes, view, length } = this
     const last = this.#last
     this.#chooseStart(key)
     let { at, index, sharedBefore: matched } = last
@@ -263,7 +262,7 @@ export class Leaf {
       const larger = new Uint8Array(length + (length >>> 2))
       larger.set(this.bytes)
       this.bytes = larger
-      this.#view = new DataView(larger.buffer)
+      this.view = new DataView(larger.buffer)
     }
     if (at + removed < this.length) this.bytes.copyWithin(at + added, at + removed, this.length)
     this.length = length
