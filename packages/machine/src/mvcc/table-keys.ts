@@ -84,10 +84,16 @@ export const HISTORY_KEY_BYTES: number = REVISION_BYTES + PLACE_BYTES
 const leaseBits = new DataView(new ArrayBuffer(8))
 const byteAt = (at: number): number => leaseBits.getUint8(at)
 
+/** A renewal reads a lease and then writes it. The engine recognizes the same string faster than an equal one. */
+const latest = { id: 0n, key: u64Key(0) }
+
 /** A 64-bit number, of either sign, as 8 bytes. */
 export function leaseKey(id: bigint): ByteString {
+  if (id === latest.id) return latest.key
   leaseBits.setBigInt64(0, id)
-  return String.fromCharCode(byteAt(0), byteAt(1), byteAt(2), byteAt(3), byteAt(4), byteAt(5), byteAt(6), byteAt(7))
+  latest.id = id
+  latest.key = String.fromCharCode(byteAt(0), byteAt(1), byteAt(2), byteAt(3), byteAt(4), byteAt(5), byteAt(6), byteAt(7))
+  return latest.key
 }
 
 export const leaseAt = (key: ByteString, at: number): bigint =>
