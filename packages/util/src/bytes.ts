@@ -184,6 +184,9 @@ export class ByteReader {
   readonly #bytes: Uint8Array
   readonly #what: string
   #offset = 0
+  /** The buffer of `#bytes`, from the first view on. A view of it costs less than `subarray`. */
+  #memory: ArrayBufferLike | null = null
+  #memoryOffset = 0
 
   /** `what` names the whole thing in errors, for example `message`. */
   constructor(bytes: Uint8Array, what = 'bytes') {
@@ -275,7 +278,11 @@ export class ByteReader {
     if (length > this.remaining) this.#short(field, length)
     const start = this.#offset
     this.#offset += length
-    return this.#bytes.subarray(start, this.#offset)
+    if (this.#memory === null) {
+      this.#memory = this.#bytes.buffer
+      this.#memoryOffset = this.#bytes.byteOffset
+    }
+    return new Uint8Array(this.#memory, this.#memoryOffset + start, length)
   }
 
   /** UTF-8 text with its length before it. */
