@@ -47,7 +47,7 @@ export class EtcdBackend implements StoreBackend {
   }
 
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
-    const command = request.type === 'write' ? decodeCommand(request.command) : null
+    const command = request.type === 'write' ? (request.source ?? decodeCommand(request.command)) : null
     const kind = {
       isLocal: request.type === 'status' || ('consistency' in request && isStale(request)),
       isWrite: command !== null && command.type !== 'leaseKeepAlive',

@@ -54,7 +54,8 @@ export class EtcdWrites implements CallLine {
       const write = this.#waiting.take()?.key
       if (write === undefined) return
       this.#inFlight.add(write, { begunMs: this.#environment.clock.now(), responsesBefore: this.#window.responses })
-      const request = { type: 'write', command: encodeCommand(write.work.draft) } as const
+      const source = write.work.draft
+      const request = { type: 'write', command: encodeCommand(source), source } as const
       new PlainRequest(this.#environment, write, request, (due) => this.#retryDue(write, due)).send()
     }
   }
