@@ -150,8 +150,9 @@ export function decodeRecord(bytes: Uint8Array): StoredRecord {
   return { createRevision, modRevision, version, lease, chain, place, value, valueBytes, isPrefix }
 }
 
+const sharedBytes = new Uint8Array(32)
 /** The buffer for reading a record's metadata alone. It fits that of a key with a lease and a chain, at revisions up to 2^35. */
-export const sharedHead: HeadBuffer = { bytes: new Uint8Array(32), length: 0 }
+export const sharedHead: HeadBuffer = { bytes: sharedBytes, view: new DataView(sharedBytes.buffer), length: 0 }
 
 /** Whether the first `length` bytes of a current record hold all of its metadata. */
 export function holdsHead(bytes: Uint8Array, length: number = bytes.length): boolean {
