@@ -55,15 +55,16 @@ export class TreeEditor {
       return false
     }
     let link = this.#own(root)
-    roots[this.#table] = link
+    if (link !== root) roots[this.#table] = link
     if (this.#path.length !== link.height + 1) this.#path.length = link.height + 1
     while (link.height > 0) {
       const branch = link.node as Branch
       const index = childIndex(branch, key)
       this.#path[link.height] = link
       this.#taken[link.height] = index
-      link = this.#own(branch.children[index] as NodeLink)
-      branch.children[index] = link
+      const child = branch.children[index] as NodeLink
+      link = this.#own(child)
+      if (link !== child) branch.children[index] = link
     }
     this.#path[0] = link
     this.leaf = link.node as Leaf
