@@ -10,10 +10,12 @@ import { isShortage } from '../space/disk-space.js'
 import { type HostedMember, lastOf, type ListedGroup, stayingIn } from './group-list.js'
 import { FIRST_SEGMENT_BYTES, findIncarnation, initialMembers, labelFiles, pathsOf } from './member-files.js'
 import type { GroupMemberPorts, HostPorts, OpenedMember } from './ports.js'
+import type { SaveTurns } from './save-turns.js'
 import type { FileChecks } from './shared-timers.js'
 
 export interface SharedParts extends Pick<GroupMemberPorts, 'settings' | 'mayNameBackups'> {
   readonly fileChecks: FileChecks
+  readonly saveTurns: SaveTurns
   /** Called when a member has opened, has got its state, or has stopped. */
   readonly onChange: () => void
   /** Called when a member of this group has changed its role. */
@@ -166,6 +168,7 @@ export class LocalMember<Opened extends OpenedMember> {
       network: ports.link.network,
       storage: { firstSegmentBytes: FIRST_SEGMENT_BYTES },
       nextFileCheck: this.#shared.fileChecks.forMember(() => (this.replica?.logBytes ?? 0) + (this.replica?.term ?? 0)),
+      saveTurn: this.#shared.saveTurns.take,
       settings: this.#shared.settings,
       mayNameBackups: this.#shared.mayNameBackups,
       signal: this.#stop,

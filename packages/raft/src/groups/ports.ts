@@ -9,7 +9,8 @@ import type { GroupList, ListResult } from './group-list.js'
 import type { SharedLink } from './shared-link.js'
 
 /** The host's part of the options of a group's `Lifecycle`. */
-export interface GroupMemberPorts extends Pick<MemberPorts, 'directory' | 'identity' | 'name' | 'members' | 'network' | 'nextFileCheck'> {
+export interface GroupMemberPorts
+  extends Pick<MemberPorts, 'directory' | 'identity' | 'name' | 'members' | 'network' | 'nextFileCheck' | 'saveTurn'> {
   readonly storage: NonNullable<MemberPorts['storage']>
   /** The name of the group. */
   readonly group: string

@@ -43,6 +43,7 @@ import { nextStep } from './moves.js'
 import type { HostPorts, OpenedMember } from './ports.js'
 import { nextRelocationStep, type RelocationStep } from './relocation-plan.js'
 import { nextResizeStep } from './resize.js'
+import { SaveTurns } from './save-turns.js'
 import { FileChecks, SharedTicks } from './shared-timers.js'
 
 const POLL_MS = 100
@@ -121,6 +122,7 @@ export class Reconciler<Opened extends OpenedMember> {
       },
       mayNameBackups: () => this.#hasFacts,
       fileChecks: new FileChecks(clock),
+      saveTurns: new SaveTurns(clock),
       onChange: this.schedule,
       onRole: (group) => hooks.onRole(group),
       onMachine: (version) => (this.machineVersion = Math.min(version, this.machineVersion ?? version)),

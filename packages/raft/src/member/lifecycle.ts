@@ -85,6 +85,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       crc32,
       clock,
       random,
+      saveTurn: options.saveTurn,
       segmentBytes: options.storage?.segmentBytes,
       expectsPeers: options.members.length !== 1,
       createTransport:
