@@ -14,6 +14,8 @@ const MAX_REMEMBERED_KEY_BYTES = 128
 const ENTRIES_PER_SECTION = 8
 /** A leaf gets an index once its seeks have passed this many entries without a change of its layout, so that building it pays. */
 const PASSED_FOR_INDEX = 1024
+/** Keeps the index small, because the cache does not count it. */
+const MAX_SEPARATOR_BYTES = 256
 
 /** Divides a leaf in memory into sections, as a branch divides its keys among its children. */
 interface Sections {
@@ -142,14 +144,16 @@ export class Leaf {
     if (this.#passedEntries >= PASSED_FOR_INDEX) this.#sections = this.#divide()
   }
 
-  /** The last section begins before the first separator that is too long to keep. */
+  /** The last section begins where the separators would take too much memory. */
   #divide(): Sections {
     const sections: Sections = { separators: [], starts: [0] }
+    let separatorBytes = 0
     for (let at = 0, index = 0; at < this.length; at = this.cellEnd(at), index++) {
       this.#decodeKey(at)
       if (index === 0 || index % ENTRIES_PER_SECTION !== 0) continue
       const shared = u16At(this.bytes, at)
-      if (shared >= MAX_REMEMBERED_KEY_BYTES) break
+      separatorBytes += shared + 1
+      if (shared >= MAX_REMEMBERED_KEY_BYTES || separatorBytes > MAX_SEPARATOR_BYTES) break
       sections.separators.push(decodedKey(shared + 1))
       sections.starts.push(at)
     }
