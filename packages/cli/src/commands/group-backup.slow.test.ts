@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync, truncateSync } from 'node:fs'
+import { copyFileSync, readdirSync, readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { backupName } from '../hosts/backup-name.js'
 import { callHost } from '../hosts/host-call.js'
+import { HostCluster } from '../hosts/host-cluster.js'
 import { HostDialer } from '../hosts/host-dialer.js'
 import { localHosts } from '../hosts/local-hosts.test-support.js'
 
@@ -101,5 +102,28 @@ it('keeps the group, and no staged files, if an upload ends early', async () => 
   const call = { type: 'restore', name: 'acme', index: 1, timeMs: 0, timeoutMs: 30_000 } as const
   await expect(callHost(connection, call, partial())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   await vi.waitFor(() => expect(folders()).toEqual(before), PATIENCE)
+  expect(await count('acme')).toBe(2)
+})
+
+/** Runs `work` once, after a restore has made its own checks, and before it calls a host. */
+function beforeRestoreCall(work: () => unknown): void {
+  const spy = vi.spyOn(HostCluster.prototype, 'connectToOneOf').mockImplementation(async function (this: HostCluster, ...args) {
+    spy.mockRestore()
+    await work()
+    return this.connectToOneOf(...args)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+it('keeps the group if the file is replaced during a restore', async () => {
+  const { root, on, count, balsactl } = await localHosts(['a'])
+  await Promise.all([on('a').create('acme'), on('a').create('other')])
+  await balsactl('group', 'backup', root)
+  await count('acme')
+  beforeRestoreCall(() => copyFileSync(join(root, 'other.backup'), join(root, 'acme.backup')))
+  expect(await balsactl('group', 'restore', 'acme', root, '--replace')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('has changed since it was verified'),
+  })
   expect(await count('acme')).toBe(2)
 })

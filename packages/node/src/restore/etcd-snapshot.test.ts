@@ -1,11 +1,14 @@
+import { createHmac } from 'node:crypto'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { gunzipSync } from 'node:zlib'
 import { type KeyEntry, KvStateMachine, PLAIN_RANGE } from '@balsa/machine/internal'
 import { afterAll, expect, it } from 'vitest'
 import { isBolt } from './bolt-file.js'
 import { convertEtcdSnapshot, inspectEtcdSnapshot } from './etcd-snapshot.js'
+import { readSaved } from './saved-snapshot.js'
 
 const fixture = (name: string): Buffer => gunzipSync(readFileSync(new URL(`testdata/${name}.gz`, import.meta.url)))
 const directory = mkdtempSync(join(tmpdir(), 'balsa-etcd-snapshot-'))
@@ -44,6 +47,17 @@ it('a converted etcd snapshot returns the same keys as etcd did at every retaine
   expect(machine.guard.state.users.get('certified')?.passwordHash).toHaveLength(0)
   expect(machine.guard.state.roles.get('app')?.map(({ access }) => access)).toEqual(['readWrite', 'read'])
   expect(readdirSync(directory)).toEqual(['etcd.db'])
+})
+
+it('converts a verified file with a secret from all its bytes, and refuses one that has changed since', async () => {
+  const whole = fixture('etcd.db')
+  const scratch = join(directory, 'scratch')
+  writeFileSync(path, whole)
+  const saved = await readSaved(path)
+  const secret = createHmac('sha256', 'balsa token secret').update(whole).digest()
+  expect(await buffer(saved.chunks(scratch))).toEqual(await buffer(convertEtcdSnapshot(path, scratch, secret)))
+  writeFileSync(path, whole.toString('latin1').replaceAll('app/leased', 'app/leaked'), 'latin1')
+  await expect(buffer(saved.chunks(scratch))).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining('has changed') })
 })
 
 it('reports a corrupt page header or element as MALFORMED, and never crashes or loops', () => {

@@ -1,8 +1,10 @@
 import { execFileSync } from 'node:child_process'
-import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { temporaryDirectory } from '../local-cluster.test-support.js'
+import { backUpChunks } from '../replica/replica-backup.js'
 import { readSaved } from './saved-snapshot.js'
 
 /** A system program. It does not come from an npm package. */
@@ -35,4 +37,23 @@ it("names the database in etcd's data directory", async () => {
     message: expect.stringContaining("is etcd's data directory"),
     hint: expect.stringContaining(join(snap, 'db')),
   })
+})
+
+it.each([0, 1, 200_000])('streams a state of %i bytes as it was saved', async (bytes) => {
+  const path = join(directory, 'backup')
+  const state = Buffer.alloc(bytes, 'abcdefg')
+  await backUpChunks(path, [state])
+  expect(await buffer((await readSaved(path)).chunks(''))).toEqual(state)
+})
+
+it.each([
+  ['replaced', (path: string) => backUpChunks(path, [Buffer.from('other')])],
+  ['truncated', (path: string) => truncate(path, 100)],
+])('withholds the last chunk of a file that was %s after its verification', async (_how, change) => {
+  const path = join(directory, 'backup')
+  await backUpChunks(path, [Buffer.from('state')])
+  const saved = await readSaved(path)
+  await change(path)
+  const first = saved.chunks('')[Symbol.asyncIterator]().next()
+  await expect(first).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining('has changed') })
 })

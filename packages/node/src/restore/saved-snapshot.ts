@@ -3,11 +3,10 @@
  * padding to a multiple of 512 bytes whose last eight hold the state's length, and the SHA-256 of all that. An etcd snapshot is a bbolt
  * file followed by its SHA-256.
  */
-import { createHash, createHmac, type Hash } from 'node:crypto'
+import { createHash, createHmac } from 'node:crypto'
 import { createReadStream, existsSync } from 'node:fs'
 import { open, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
 import { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '@balsa/machine/internal'
 import { BalsaError } from '@balsa/raft'
 import { isMachineBackup, readBackupHeader } from '../replica/backup-format.js'
@@ -38,7 +37,10 @@ export interface SavedSnapshot {
   readonly isMachineState?: boolean
   /** The name of the group that the backup is of, if it says. */
   readonly group?: string | undefined
-  /** Streams the state in the form that a state machine restores. Converting an etcd snapshot uses the temporary directory `scratch`. */
+  /**
+   * Streams the state in the form that a state machine restores. Converting an etcd snapshot uses the temporary directory `scratch`.
+   * Throws INVALID in place of the last chunk if the file has changed since it was verified.
+   */
   chunks(scratch: string): AsyncIterable<Uint8Array>
 }
 
@@ -65,7 +67,8 @@ export async function readSaved(path: string, skipHashCheck = false): Promise<Sa
       throw refused(path, 'is not a complete snapshot: its length is invalid', DAMAGED_HINT)
     const end = Buffer.alloc(LENGTH_BYTES + HASH_BYTES)
     await file.read(end, 0, end.length, hashed - LENGTH_BYTES)
-    const sha256 = await hashOf(path, hashed)
+    // Hash the very bytes that the header is read from, because the file may have changed since.
+    const sha256 = await hashOf(path, hashed, first.subarray(0, hashed))
     if (!sha256.equals(end.subarray(LENGTH_BYTES))) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
     const stateBytes = Number(end.readBigUInt64BE(0))
     if (stateBytes > hashed - LENGTH_BYTES || stateBytes === 0) throw refused(path, 'is not a snapshot of Balsa or etcd', DAMAGED_HINT)
@@ -82,7 +85,7 @@ export async function readSaved(path: string, skipHashCheck = false): Promise<Sa
       derivesSecret: false,
       fileBytes: size,
       sha256: sha256.toString('hex'),
-      chunks: () => (start === stateBytes ? Readable.from([]) : createReadStream(path, { start, end: stateBytes - 1 })),
+      chunks: () => lastOnlyAtEnd(verifiedRange(path, { start, end: stateBytes }, hashed, sha256)),
     }
   } finally {
     await file.close()
@@ -115,11 +118,17 @@ async function readEtcd(path: string, size: number, trailer: Buffer, skipHashChe
   if (!skipHashCheck && !sha256.equals(trailer)) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
   const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('./etcd-snapshot.js')
   const { head, authEnabled } = parsed(path, () => inspectEtcdSnapshot(path))
-  async function* chunks(scratch: string): AsyncGenerator<Uint8Array> {
+  async function* converted(scratch: string): AsyncGenerator<Uint8Array> {
     // Use an HMAC of the file as the token secret: its plain SHA-256 is printed, so it is not secret. The file contains random password
     // salts, so the HMAC cannot be guessed.
-    yield* convertEtcdSnapshot(path, scratch, await hashOf(path, size, createHmac('sha256', 'balsa token secret')))
+    const secret = createHmac('sha256', 'balsa token secret')
+    const hashed = size - trailer.length
+    for await (const chunk of verifiedRange(path, { start: 0, end: hashed }, hashed, sha256)) secret.update(chunk)
+    yield* convertEtcdSnapshot(path, scratch, secret.update(trailer).digest())
+    // The conversion reads pages in any order, so it cannot hash them itself.
+    if (!sha256.equals(await hashOf(path, hashed))) throw changed(path)
   }
+  const chunks = (scratch: string): AsyncIterable<Uint8Array> => lastOnlyAtEnd(converted(scratch))
   return { head, fileBytes: size, sha256: sha256.toString('hex'), derivesSecret: authEnabled, chunks }
 }
 
@@ -132,7 +141,44 @@ function parsed<Result>(path: string, read: () => Result): Result {
   }
 }
 
-async function hashOf(path: string, bytes: number, hash: Hash | ReturnType<typeof createHmac> = createHash('sha256')): Promise<Buffer> {
-  for await (const chunk of createReadStream(path, { end: bytes - 1 }) as AsyncIterable<Buffer>) hash.update(chunk)
+const changed = (path: string): BalsaError =>
+  refused(path, 'has changed since it was verified', 'Try again with a copy that no other program writes to.')
+
+async function* bytesOf(path: string, start: number, end: number): AsyncGenerator<Buffer> {
+  if (start < end) yield* createReadStream(path, { start, end: end - 1 })
+}
+
+/** Hashes the file's first `bytes`. `known` is a prefix of them that the caller has read already. */
+async function hashOf(path: string, bytes: number, known: Uint8Array = new Uint8Array()): Promise<Buffer> {
+  const hash = createHash('sha256').update(known)
+  for await (const chunk of bytesOf(path, known.length, bytes)) hash.update(chunk)
   return hash.digest()
+}
+
+/** Reads the file's first `hashed` bytes, and yields those in the range. Then throws INVALID unless they all have this SHA-256. */
+async function* verifiedRange(
+  path: string,
+  { start, end }: { readonly start: number; readonly end: number },
+  hashed: number,
+  sha256: Buffer,
+): AsyncGenerator<Uint8Array> {
+  const hash = createHash('sha256')
+  let position = 0
+  for await (const chunk of bytesOf(path, 0, hashed)) {
+    hash.update(chunk)
+    const part = chunk.subarray(Math.max(0, start - position), Math.max(0, end - position))
+    position += chunk.length
+    if (part.length > 0) yield part
+  }
+  if (!sha256.equals(hash.digest())) throw changed(path)
+}
+
+/** Holds back the last chunk until the source has ended, so that a reader that stops at its format's end still gets the source's error. */
+async function* lastOnlyAtEnd(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let held: Uint8Array | undefined
+  for await (const chunk of chunks) {
+    if (held !== undefined) yield held
+    held = chunk
+  }
+  if (held !== undefined) yield held
 }
