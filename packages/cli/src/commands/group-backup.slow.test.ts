@@ -99,7 +99,7 @@ it('keeps the group, and no staged files, if an upload ends early', async () => 
     protocol: 'balsa',
   })
   const connection = { ...(await dialer.dial(addresses['a'] ?? '')), silenceMs: 30_000 }
-  const call = { type: 'restore', name: 'acme', index: 1, timeMs: 0, timeoutMs: 30_000 } as const
+  const call = { type: 'restore', name: 'acme', replace: true, index: 1, timeMs: 0, timeoutMs: 30_000 } as const
   await expect(callHost(connection, call, partial())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   await vi.waitFor(() => expect(folders()).toEqual(before), PATIENCE)
   expect(await count('acme')).toBe(2)
@@ -125,5 +125,19 @@ it('keeps the group if the file is replaced during a restore', async () => {
     code: 1,
     err: expect.stringContaining('has changed since it was verified'),
   })
+  expect(await count('acme')).toBe(2)
+})
+
+it('keeps a group that is created during a restore without --replace', async () => {
+  const { root, on, count, balsactl } = await localHosts(['a'])
+  await on('a').create('acme')
+  await balsactl('group', 'backup', root)
+  await on('a').delete('acme')
+  beforeRestoreCall(() =>
+    on('a')
+      .create('acme')
+      .then(() => count('acme')),
+  )
+  expect(await balsactl('group', 'restore', 'acme', root)).toMatchObject({ code: 1, err: expect.stringContaining('GROUP_EXISTS') })
   expect(await count('acme')).toBe(2)
 })

@@ -17,7 +17,7 @@ interface RestoreFlags extends ChangeFlags {
 }
 
 export async function restore(name: string, given: string, flags: RestoreFlags, io: Io): Promise<ExitCode> {
-  const { from } = flags
+  const { from, replace } = flags
   const hosts = flags.hosts?.split(',').map((host) => host.trim())
   const isDirectory = (await stat(given).catch(() => null))?.isDirectory() === true
   const file = isDirectory ? join(given, backupName(from ?? name)) : given
@@ -33,7 +33,7 @@ export async function restore(name: string, given: string, flags: RestoreFlags, 
       const former = report.groups.find((group) => group.name === name)
       if (former !== undefined) requireConsent(name, header.group, flags)
       const connection = await cluster.connectToOneOf(candidatesOf(report, hosts ?? former?.hosts), `a host for ${quotedName(name)}`)
-      return callHost(connection, { type: 'restore', name, hosts, from, ...header, timeoutMs }, chunks)
+      return callHost(connection, { type: 'restore', name, hosts, from, replace, ...header, timeoutMs }, chunks)
     },
   })
 }

@@ -7,7 +7,16 @@ import type { CallOptions } from '../replica/calls/calls.js'
 import { GroupCalls } from './calls/group-calls.js'
 import { GroupClient, type ProgramVersions } from './calls/group-client.js'
 import { type GroupEvent, GroupEvents, type GroupListener } from './group-events.js'
-import { type HostedMember, hostsOf, lastOf, type ListedGroup, type ListResult, type Succession, unknownGroup } from './group-list.js'
+import {
+  type HostedMember,
+  hostsOf,
+  lastOf,
+  type ListedGroup,
+  type ListResult,
+  refuseExisting,
+  type Succession,
+  unknownGroup,
+} from './group-list.js'
 import { candidatesOf, idsOf, isHostUp } from './known-hosts.js'
 import { type GroupInfo, LocalGroups, type MemberView, quoted, whereIs } from './local-groups.js'
 import { restoreFiles } from './member-files.js'
@@ -30,6 +39,8 @@ interface RestoreOptions extends Placement {
   readonly timeoutMs: number
   /** The group that the backup may be of. Default: the restored one. */
   readonly from?: string | undefined
+  /** Whether a group of that name may be replaced. If not, the call throws GROUP_EXISTS. Default: true. */
+  readonly replace?: boolean
 }
 
 const MAX_NAME_LENGTH = 256
@@ -218,12 +229,13 @@ export class GroupHost<Opened extends OpenedMember> {
   }
 
   /** Replaces the group, or creates it, with a state. Nothing changes until a state machine on this host has read it. */
-  async restore(name: string, state: Backup, { hosts, from, timeoutMs }: RestoreOptions): Promise<void> {
+  async restore(name: string, state: Backup, { hosts, from, replace = true, timeoutMs }: RestoreOptions): Promise<void> {
     requireName(name)
     const { clock, random, list, name: own } = this.#ports
     // Writing and reading the state may take any time, so the limit starts again afterwards.
     const limit = (): Limit => ({ untilMs: clock.now() + timeoutMs })
     await this.#catchUp(limit())
+    if (!replace) this.#requireUnused(name)
     const former = list.groups.get(name)
     // Under a new name, another group's backup destroys nothing.
     requireSource(name, state, from ?? former?.name)
@@ -244,7 +256,8 @@ export class GroupHost<Opened extends OpenedMember> {
       const failure = await this.#reconciler.openStaged(group, staged)
       this.#requireOpen()
       if (failure !== null) throw rejectedBackup(name, failure)
-      result = await this.#reconciler.record({ type: 'restore', name, id, members, hostIds }, limit())
+      const type = replace ? 'restore' : await this.#commandForNewGroup(name, limit())
+      result = await this.#reconciler.record({ type, name, id, members, hostIds }, limit())
     } finally {
       this.#reconciler.staging.delete(staged.id)
       this.#reconciler.schedule()
@@ -306,6 +319,18 @@ export class GroupHost<Opened extends OpenedMember> {
     )
     invariant(successor !== undefined, 'a recorded move has a successor')
     return successor
+  }
+
+  /** A list at an earlier version cannot refuse to replace a group. This host then checks as late as it can, which leaves a short gap. */
+  async #commandForNewGroup(name: string, limit: Limit): Promise<'restore' | 'restoreNew'> {
+    if (this.#reconciler.mayRecordFacts) return 'restoreNew'
+    await this.#catchUp(limit)
+    this.#requireUnused(name)
+    return 'restore'
+  }
+
+  #requireUnused(name: string): void {
+    if (this.#ports.list.groups.has(name)) unlessRefused(refuseExisting(name))
   }
 
   #requireOpen(): void {

@@ -11,44 +11,12 @@ import { hasRule, LATEST_VERSION } from '../base/version-rules.js'
 import type { AppliedCommand, StateMachine } from '../ports/state-machine.js'
 import type { ResultCodec } from '../replica/sessions/session-table.js'
 import { findUneven, ranked } from './leader-order.js'
+import type { HostedMember, ListedGroup, MoveFailure, Succession } from './listed-group.js'
 import type { Declaration, Removal } from './listed-hosts.js'
 import { type Candidate, chooseHosts, type Layout } from './placement.js'
 import { type BegunMove, MAX_MOVES, type Relocation, type RelocationRequest, Relocations } from './relocations.js'
 
-export interface HostedMember {
-  readonly id: MemberId
-  readonly host: string
-  /** The incarnation of the member's directory, or 0 until its host has made one. The member runs only once this is recorded. */
-  readonly incarnation: number
-}
-
-/** The members that hold one vote in turn. There are several only during a move, and the last is to replace the others. */
-export type Succession = readonly HostedMember[]
-
-export interface ListedGroup {
-  readonly id: number
-  readonly name: string
-  /** In the order in which they are preferred as leaders. */
-  readonly votes: readonly Succession[]
-  /** The members that start with the initial configuration. A restored group has none: only the member with the state may lead at first. */
-  readonly founders: readonly HostedMember[]
-  /** If a restore has replaced a group: the id that the first group of that line had. */
-  readonly firstId?: number
-  /** The latest failure of a move to each host. */
-  readonly failures?: readonly MoveFailure[]
-  /** The members that a resize adds, until they vote. They are in `votes`, and cannot be moved. */
-  readonly joining?: readonly MemberId[]
-  /** The members that a resize removes, until the group has banned them. They are in `votes`, and cannot be moved. */
-  readonly leaving?: readonly MemberId[]
-}
-
-/** Why the target of a move has stopped. */
-export interface MoveFailure {
-  readonly id: MemberId
-  readonly host: string
-  readonly code: ErrorCode
-  readonly message: string
-}
+export type { HostedMember, ListedGroup, Succession }
 
 /** The ids that the chosen hosts had in the list's own configuration. A name would not do, because a removed host's can be used again. */
 interface Placed {
@@ -74,6 +42,8 @@ type Change =
   | { readonly type: 'abandon'; readonly id: MemberId }
   /** Like `create`, but replaces any group of that name. The first member is the staged one. */
   | { readonly type: 'restore'; readonly name: string; readonly id: number; readonly members: readonly HostedMember[] }
+  /** Like `restore`, but refused if there is a group of that name. */
+  | { readonly type: 'restoreNew'; readonly name: string; readonly id: number; readonly members: readonly HostedMember[] }
   /** The host has deleted this retired member's directory, or was removed. */
   | { readonly type: 'forget'; readonly id: MemberId }
   /** Refused if a group has a member on the host. Afterwards, none can be placed there. */
@@ -133,6 +103,7 @@ const FACT_COMMANDS: ReadonlySet<Change['type']> = new Set([
   'undrain',
   'resize',
   'resized',
+  'restoreNew',
 ])
 /** The most groups that one `spread` changes. Each takes a pass over all groups. */
 const MAX_SPREAD = 16
@@ -192,7 +163,7 @@ export function tooFewHosts(name: string, replicas: number, hosts: readonly stri
   return refuse('NO_SPACE', `the group ${JSON.stringify(name)} needs ${replicas} hosts, but ${found} can take it`, hint)
 }
 
-const refuseExisting = (name: string): ListResult => refuse('GROUP_EXISTS', `there is a group ${JSON.stringify(name)} already`)
+export const refuseExisting = (name: string): ListResult => refuse('GROUP_EXISTS', `there is a group ${JSON.stringify(name)} already`)
 
 export const isOn = ({ votes }: ListedGroup, host: string): boolean =>
   votes.some((members) => members.some((member) => member.host === host))
@@ -352,6 +323,7 @@ export class GroupList implements StateMachine<ListResult, void, void> {
       case 'abandon':
         return this.#retire(this.#unstage(command.id))
       case 'restore':
+      case 'restoreNew':
         return this.#refusalOfAnyHost(command) ?? this.#restore(command)
       case 'forget':
         this.#retired.delete(command.id)
@@ -522,7 +494,8 @@ export class GroupList implements StateMachine<ListResult, void, void> {
     return found
   }
 
-  #restore(command: CommandOf<'restore'>): ListResult {
+  #restore(command: CommandOf<'restore' | 'restoreNew'>): ListResult {
+    if (command.type === 'restoreNew' && this.#groups.has(command.name)) return refuseExisting(command.name)
     if (this.#unstage(command.members[0]?.id).length === 0) return refuse('ABORTED', 'the restore was abandoned')
     const former = this.#groups.get(command.name)
     const result = this.#delete(command.name)

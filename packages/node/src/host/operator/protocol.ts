@@ -25,6 +25,8 @@ export interface RestoreCall {
   readonly name: string
   readonly hosts?: readonly string[] | undefined
   readonly from?: string | undefined
+  /** The caller's consent to delete a group of that name. Without it, such a group makes the call fail with GROUP_EXISTS. */
+  readonly replace?: boolean | undefined
   /** From the backup's header. */
   readonly index: number
   readonly timeMs: number

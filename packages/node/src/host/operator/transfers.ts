@@ -62,11 +62,12 @@ async function* bodyOf(request: IncomingMessage, response: ServerResponse): Asyn
 
 export async function receiveRestore(
   groups: Pick<GroupHost<NodeReplica>, 'restore'>,
-  { name, hosts, from, index, timeMs, group, timeoutMs }: RestoreCall & { readonly timeoutMs: number },
+  { name, hosts, from, replace, index, timeMs, group, timeoutMs }: RestoreCall & { readonly timeoutMs: number },
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   if (!Number.isSafeInteger(index) || index < 1 || !Number.isFinite(timeMs) || timeMs < 0)
     throw new BalsaError('INVALID', "restore: the backup's index or time is out of range")
-  await groups.restore(name, { index, timeMs, group, chunks: bodyOf(request, response) }, { hosts, from, timeoutMs })
+  const state = { index, timeMs, group, chunks: bodyOf(request, response) }
+  await groups.restore(name, state, { hosts, from, replace: replace === true, timeoutMs })
 }
