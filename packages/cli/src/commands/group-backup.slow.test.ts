@@ -5,7 +5,7 @@ import { backupName } from '../hosts/backup-name.js'
 import { callHost } from '../hosts/host-call.js'
 import { HostCluster } from '../hosts/host-cluster.js'
 import { HostDialer } from '../hosts/host-dialer.js'
-import { localHosts } from '../hosts/local-hosts.test-support.js'
+import { localHosts, SECRET } from '../hosts/local-hosts.test-support.js'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }
 const MIB = 1024 * 1024
@@ -141,3 +141,23 @@ it('keeps a group that is created during a restore without --replace', async () 
   expect(await balsactl('group', 'restore', 'acme', root)).toMatchObject({ code: 1, err: expect.stringContaining('GROUP_EXISTS') })
   expect(await count('acme')).toBe(2)
 })
+
+it('gives up on a snapshot that never yields, in the backup and in close', async () => {
+  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  const { root, on, balsactl, faults } = await localHosts(['a'], { secret: SECRET, logger })
+  await on('a').create('acme')
+  const hang = Promise.withResolvers<void>()
+  onTestFinished(() => hang.resolve())
+  faults.beforeSnapshot = () => hang.promise
+  // Shorten the host's limit of one minute.
+  const { setTimeout: setRealTimeout } = globalThis
+  const timers = vi
+    .spyOn(globalThis, 'setTimeout')
+    .mockImplementation((callback, ms, ...args) => setRealTimeout(callback, ms === 60_000 ? 1500 : ms, ...args))
+  onTestFinished(() => timers.mockRestore())
+  expect(await balsactl('group', 'backup', root)).toMatchObject({ code: 1, err: expect.stringContaining('has yielded nothing') })
+  timers.mockRestore()
+  delete faults.beforeSnapshot
+  await on('a').close()
+  expect(logger.warn).toHaveBeenCalledWith({ group: 'acme' }, expect.stringContaining('closing without it'))
+}, 40_000)

@@ -94,7 +94,7 @@ async function saveAll(plan: Plan, groups: readonly GroupReport[], io: Io, show:
 /** Tries the members that run, the most advanced first. */
 async function save(plan: Plan, group: GroupReport, onProgress: (bytes: number) => void): Promise<BackupInfo & { readonly host: string }> {
   const { cluster, report, stale, timeoutMs, signal } = plan
-  // A stalled member may never reach a point between two batches. Only the wait for the leader has a time limit.
+  // A stalled member may never reach a point between two batches. Without --stale, the wait for the leader finds that out soon.
   const running = group.members.filter(({ state }) => state === 'running' || state === 'no-majority' || (state === 'stalled' && !stale))
   const names = new Set(running.sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0)).map(({ host }) => host))
   const failures: string[] = []

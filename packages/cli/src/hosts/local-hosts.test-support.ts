@@ -17,6 +17,8 @@ export interface Faults {
   failsOn?: string
   /** `apply` on this host waits for the promise. */
   hangs?: { readonly on: string; readonly until: Promise<void> }
+  /** Each snapshot waits for this before its first chunk. */
+  beforeSnapshot?: () => Promise<void>
   /** Each snapshot yields this after its first chunk. */
   padding?: () => AsyncIterable<Uint8Array>
   /** Called with the length of each restored state. */
@@ -41,7 +43,9 @@ class Counter {
     return this.count
   }
   async *snapshot(): AsyncGenerator<Uint8Array> {
-    yield Buffer.from(`${this.count} `)
+    const state = Buffer.from(`${this.count} `)
+    await this.#faults.beforeSnapshot?.()
+    yield state
     yield* this.#faults.padding?.() ?? []
   }
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -72,10 +76,10 @@ export async function localHosts(names: readonly string[], access: Partial<HostO
   const faults: Faults = {}
   const open = (id: string): Promise<Host> =>
     openMachineHost({
+      logger,
       ...access,
       id,
       hosts: addresses,
-      logger,
       dataDir: join(root, id),
       exactlyOnce: true,
       stateMachine: () => new Counter(id, faults),

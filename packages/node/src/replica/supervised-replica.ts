@@ -35,6 +35,8 @@ interface Parts {
 }
 
 const POLL_MS = 50
+/** How long a member that stops waits for the snapshots that backups are reading. */
+const SNAPSHOT_END_MS = 10_000
 
 /** The key of the replica's call that streams a backup anywhere. */
 export const BACK_UP_TO: unique symbol = Symbol('back up to')
@@ -68,7 +70,7 @@ export class SupervisedReplica {
     const closed = lifecycle.stopped.then(async (error) => {
       this.#fatal = error
       // The state machine closes its files next, so end the snapshots that read them.
-      await Promise.allSettled([...this.#openSnapshots].map((chunks) => chunks.return()))
+      await this.#endSnapshots()
       await parts.beforeUnlock()
       // Ignore a failure to unlock: `closed` must never reject, and the next startup removes a stale lock.
       await lock.close().catch(() => undefined)
@@ -117,6 +119,17 @@ export class SupervisedReplica {
     const { backUpReplica } = await lateCode('backup', import('./replica-backup.js'))
     const { replica, machine } = this.#parts.lifecycle.front
     return this.#guard(backUpReplica(replica, machine, { ...request, group: this.groupOfBackups() }, this.#openSnapshots, sink))
+  }
+
+  /** A generator returns only after its pending `next`, so a snapshot that never yields cannot be ended. */
+  async #endSnapshots(): Promise<void> {
+    const ended = Promise.allSettled([...this.#openSnapshots].map((chunks) => chunks.return()))
+    const late = Promise.withResolvers<'late'>()
+    const timer = setTimeout(() => late.resolve('late'), SNAPSHOT_END_MS)
+    const outcome = await Promise.race([ended, late.promise])
+    clearTimeout(timer)
+    if (outcome === 'late')
+      this.#parts.warn(`the state machine's snapshot for a backup has not ended within ${SNAPSHOT_END_MS} ms; closing without it`)
   }
 
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {

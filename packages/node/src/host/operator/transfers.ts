@@ -11,6 +11,8 @@ import type { RestoreCall } from './protocol.js'
 
 /** How long the host waits for the operator's next chunk, or for room to send one. A backup pins a snapshot meanwhile. */
 const STALL_MS = 60_000
+/** Node.js fires a longer timer at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 async function unlessStalled<Value>(socket: Socket, step: Promise<Value>): Promise<Value> {
   const timer = setTimeout(() => socket.destroy(), STALL_MS)
@@ -29,14 +31,38 @@ function write(response: ServerResponse, chunk: Uint8Array): Promise<void> {
   return unlessStalled(socket, promise).finally(() => response.off('close', onClose))
 }
 
+/** Throws DEADLINE if one chunk takes longer than `limitMs`. The operator cannot tell, because the host's signs of life continue. */
+async function* pulledInTime(state: AsyncIterable<Uint8Array>, limitMs: number): AsyncGenerator<Uint8Array> {
+  const late = (): BalsaError =>
+    new BalsaError('DEADLINE', `the state machine's snapshot has yielded nothing for ${limitMs} ms`, {
+      hint: 'Mend the program if its snapshot or apply hangs. If it is only slow, raise --timeout.',
+    })
+  const chunks = state[Symbol.asyncIterator]()
+  try {
+    for (;;) {
+      const { promise, resolve, reject } = Promise.withResolvers<IteratorResult<Uint8Array>>()
+      const timer = setTimeout(() => reject(late()), limitMs).unref()
+      chunks.next().then(resolve, reject)
+      const next = await promise.finally(() => clearTimeout(timer))
+      if (next.done === true) return
+      yield next.value
+    }
+  } finally {
+    // Do not wait: this runs only after the pull that hangs. It has an effect only if the backup has failed, so its error adds nothing.
+    chunks.return?.().catch(() => undefined)
+  }
+}
+
 export async function sendBackup(
   member: object,
   request: { readonly stale: boolean; readonly timeoutMs: number },
   response: ServerResponse,
 ): Promise<void> {
   const send = (chunk: Uint8Array): Promise<void> => write(response, chunk)
+  // A state machine may copy its whole database before the first chunk, so a short time limit of the call does not apply.
+  const pullMs = Math.min(Math.max(STALL_MS, request.timeoutMs), MAX_TIMER_MS)
   try {
-    await (member as BackupSource)[BACK_UP_TO](async (state) => send(await writeBackup(state(), send)), request)
+    await (member as BackupSource)[BACK_UP_TO](async (state) => send(await writeBackup(pulledInTime(state(), pullMs), send)), request)
   } catch (cause) {
     if (cause instanceof BalsaError) throw cause
     throw new BalsaError('STATE_MACHINE_FAILED', `the state machine's snapshot has failed: ${messageOf(cause)}`, { cause })
