@@ -1,7 +1,7 @@
 /** `balsactl group backup`: streams each group's backup from one of its members into a file on this machine. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type BackupInfo, type ClusterReport, type GroupReport, publishBackup, syncName } from '@balsa/node/internal'
+import { type BackupInfo, type ClusterReport, type GroupReport, type MemberReport, publishBackup, syncName } from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
 import { unknownGroup } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server/internal'
@@ -18,6 +18,9 @@ import { withStatusLine } from '../status-line.js'
 import { UsageError } from '../text.js'
 
 const COLUMNS: readonly Column[] = [{ title: 'GROUP' }, { title: 'SIZE', right: true }, { title: 'FILE' }]
+
+/** The states in which a member can send a backup, which needs no file on its host. */
+const SENDING_STATES: ReadonlySet<MemberReport['state']> = new Set(['running', 'no-majority', 'behind', 'disk-full', 'no-descriptors'])
 
 interface Plan {
   readonly cluster: HostCluster
@@ -95,7 +98,7 @@ async function saveAll(plan: Plan, groups: readonly GroupReport[], io: Io, show:
 async function save(plan: Plan, group: GroupReport, onProgress: (bytes: number) => void): Promise<BackupInfo & { readonly host: string }> {
   const { cluster, report, stale, timeoutMs, signal } = plan
   // A stalled member may never reach a point between two batches. Without --stale, the wait for the leader finds that out soon.
-  const running = group.members.filter(({ state }) => state === 'running' || state === 'no-majority' || (state === 'stalled' && !stale))
+  const running = group.members.filter(({ state }) => SENDING_STATES.has(state) || (state === 'stalled' && !stale))
   const names = new Set(running.sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0)).map(({ host }) => host))
   const failures: string[] = []
   for (const host of [...names].flatMap((name) => report.hosts.filter((each) => each.name === name))) {

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { GroupReport } from '@balsa/node/internal'
-import { expect, it, vi } from 'vitest'
+import { Replica } from '@balsa/raft'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { DiskSpace, Shortage } from '../../../raft/src/space/disk-space.js'
 import { type LocalHosts, localHosts } from '../hosts/local-hosts.test-support.js'
 
 const PATIENCE = { timeout: 60_000, interval: 100 }
@@ -104,4 +106,38 @@ it('exits with 6 if a recorded move outlasts --wait', async () => {
   await hosts.on('a').list()
   const { code, err } = await hosts.balsactl('group', 'move', 'acme', '--from', 'a', '--to', 'c', '--wait', '3s')
   expect({ code, err }).toEqual({ code: 6, err: expect.stringMatching(/is recorded, but has not finished.*\nNext: .* group list\n/) })
+})
+
+it.each(['disk-full', 'no-descriptors'])('shows a member that is short of a resource as %s, and still saves its backup', async (state) => {
+  const hosts = await localHosts(['a'])
+  await hosts.on('a').create('acme')
+  await untilHealthy(hosts)
+  const isFull = vi.spyOn(Shortage.prototype, 'isFull', 'get').mockImplementation(function (this: Shortage) {
+    return this instanceof DiskSpace === (state === 'disk-full')
+  })
+  onTestFinished(() => isFull.mockRestore())
+  const out = expect.stringMatching(`^acme\tdegraded\t.*\ta: ${state}\n$`)
+  expect(await hosts.balsactl('group', 'list', '--unhealthy')).toMatchObject({ code: 1, out })
+  expect(await hosts.balsactl('doctor')).toMatchObject({ code: 1, out: expect.stringContaining('On a: ') })
+  expect(await hosts.balsactl('group', 'backup', hosts.root)).toMatchObject({ code: 0 })
+  isFull.mockRestore()
+  await untilHealthy(hosts)
+})
+
+it('shows a follower that knows its leader, but whose commit index stays low, as behind', async () => {
+  const hosts = await localHosts(['a', 'b', 'c'])
+  await hosts.on('a').create('acme')
+  await untilHealthy(hosts)
+  const on = (await shown(hosts, 'acme')).leader === 'c' ? 'b' : 'c'
+  const { id, commitIndex } = (await hosts.on(on).group('acme')).status()
+  await hosts.count('acme')
+  const { status } = Replica.prototype
+  const frozen = vi.spyOn(Replica.prototype, 'status').mockImplementation(function (this: Replica) {
+    return { ...status.call(this), ...(this.id === id && { commitIndex, appliedIndex: commitIndex }) }
+  })
+  onTestFinished(() => frozen.mockRestore())
+  const out = expect.stringMatching(`^acme\tdegraded\t.*\t${on}: behind\n$`)
+  expect(await hosts.balsactl('group', 'list', '--unhealthy')).toMatchObject({ code: 1, out })
+  frozen.mockRestore()
+  await untilHealthy(hosts)
 })

@@ -56,9 +56,11 @@ function checkGroup(group: GroupReport): Finding {
   }
 }
 
-function adviceFor({ name, state }: GroupReport, failed: MemberReport | undefined): string {
+function adviceFor({ name, state, members }: GroupReport, failed: MemberReport | undefined): string {
   if (state === 'changing') return 'Wait until the move or resize has ended.'
   if (state === 'unknown') return 'Upgrade those hosts.'
+  const short = members.find((member) => member.state === 'disk-full' || member.state === 'no-descriptors')
+  if (failed === undefined && short?.error?.hint) return `On ${short.host}: ${short.error.hint}`
   if (state === 'unavailable')
     return `Start or mend its hosts. If most of its copies are lost, restore a backup with ${groupCommand('restore', name, ['--replace'], ['FILE'])}`
   if (failed === undefined) return `Start the hosts that are down, and read the logs of the others. See ${groupCommand('show', name)}`

@@ -44,6 +44,12 @@ export interface BackupSource {
   [BACK_UP_TO]<Result>(sink: BackupSink<Result>, request: Pick<BackupRequest, 'stale' | 'timeoutMs'>): Promise<Result>
 }
 
+/** The key of the replica's call that returns which resource its storage is waiting for, if any. */
+export const SHORTAGE: unique symbol = Symbol('shortage')
+export interface ShortageSource {
+  [SHORTAGE](): 'disk-full' | 'no-descriptors' | null
+}
+
 export class SupervisedReplica {
   /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
   readonly replica: Replica & OperatingCalls
@@ -83,6 +89,7 @@ export class SupervisedReplica {
       metrics: () => parts.metrics.render(),
       [ADD_METRICS]: (page: MetricsPage, group: string | null) => parts.metrics.addTo(page, group),
       [BACK_UP_TO]: this.#backUpTo,
+      [SHORTAGE]: this.#shortage,
     })
   }
 
@@ -119,6 +126,12 @@ export class SupervisedReplica {
     const { backUpReplica } = await lateCode('backup', import('./replica-backup.js'))
     const { replica, machine } = this.#parts.lifecycle.front
     return this.#guard(backUpReplica(replica, machine, { ...request, group: this.groupOfBackups() }, this.#openSnapshots, sink))
+  }
+
+  readonly #shortage: ShortageSource[typeof SHORTAGE] = () => {
+    const { space, descriptors } = this.#parts.lifecycle.health
+    if (space.isFull) return 'disk-full'
+    return descriptors.isFull ? 'no-descriptors' : null
   }
 
   /** A generator returns only after its pending `next`, so a snapshot that never yields cannot be ended. */

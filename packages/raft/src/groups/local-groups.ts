@@ -38,6 +38,8 @@ export interface MemberView extends Pick<GroupInfo, 'error'> {
   readonly state: Exclude<GroupInfo['state'], 'elsewhere'>
   /** Null unless it runs. */
   readonly replica: Replica | null
+  /** What `openMember` has returned for it, if it has. */
+  readonly opened: OpenedMember | null
   /** Holds the member's log and its state machine's files. */
   readonly directory: string
 }
@@ -99,10 +101,10 @@ export class LocalGroups<Opened extends OpenedMember> {
     const replica = local?.state === 'running' && local.replica?.status().state === 'running' ? local.replica : null
     const { state, error } = this.#stateOfMember(id)
     const noMajority = missingMajority(local)
-    const directory = pathsOf(this.#ports, id).root
-    if (noMajority !== null) return { state: 'no-majority', error: noMajority, replica, directory }
+    const parts = { replica, opened: local?.opened ?? null, directory: pathsOf(this.#ports, id).root }
+    if (noMajority !== null) return { state: 'no-majority', error: noMajority, ...parts }
     // A member that repairs itself has no replica for a while.
-    return { state: state === 'running' && replica === null ? 'opening' : state, error, replica, directory }
+    return { state: state === 'running' && replica === null ? 'opening' : state, error, ...parts }
   }
 
   observe(name: string): Observation {

@@ -3,6 +3,7 @@ import { BalsaError, type Member, type MemberId, type Replica } from '@balsa/raf
 import { type GroupHost, type GroupList, type ListedGroup, unknownGroup } from '@balsa/raft/internal'
 import type { NodeReplica } from '../../replica/node-replica-type.js'
 import { groupReport } from './group-report.js'
+import { findBehind } from './members-behind.js'
 import { MEMBERS_PER_CALL, type OwnMember, type OwnReport, REPORT_METHOD } from './own-reports.js'
 import type { ClusterReport, HostReport, ReportedError } from './report-types.js'
 import { reportedError } from './reported-error.js'
@@ -31,6 +32,7 @@ const ON_UNKNOWN_HOST: OwnMember = { ...NO_FACTS, state: 'unreachable', error: n
 
 export async function clusterReport(parts: Parts, timeoutMs: number, only: string | undefined): Promise<ClusterReport> {
   const { list, listReplica } = parts
+  const untilMs = performance.now() + timeoutMs
   const isCurrent = await catchUp(listReplica, Math.min(LIST_WAIT_MS, timeoutMs / 2))
   const groups = only === undefined ? [...list.groups.values()] : [list.groups.get(only) ?? missing(only, isCurrent)]
   const idsByHost = Map.groupBy(
@@ -49,7 +51,19 @@ export async function clusterReport(parts: Parts, timeoutMs: number, only: strin
     return { name, address, hasJoined: voters.includes(id), ...parts.groups.placementOf(name), ...response }
   }
   const hostReports = await Promise.all(hosts.map(reportOn))
-  const judge = (group: ListedGroup) => groupReport(group, (id) => reports.get(id) ?? ON_UNKNOWN_HOST)
+  const askAgain = async (wanted: ReadonlySet<MemberId>, leftMs: number): Promise<Map<MemberId, OwnMember>> => {
+    const responses = hosts.flatMap((host) => {
+      const ids = idsByHost.get(host.name)?.flatMap(({ id }) => (wanted.has(id) ? id : [])) ?? []
+      return ids.length === 0 ? [] : ask(listReplica, host, ids, Math.min(RESPONSE_MS, leftMs))
+    })
+    return new Map((await Promise.all(responses)).flatMap((response) => [...response.members]))
+  }
+  const behind = await findBehind(groups, reports, askAgain, untilMs)
+  const reportOf = (id: MemberId): OwnMember => {
+    const report = reports.get(id) ?? ON_UNKNOWN_HOST
+    return behind.has(id) ? { ...report, state: 'behind' } : report
+  }
+  const judge = (group: ListedGroup) => groupReport(group, reportOf)
   return { reportedBy: parts.name, isCurrent, hosts: hostReports, groups: groups.sort(byName).map(judge) }
 }
 

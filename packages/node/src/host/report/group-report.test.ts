@@ -2,6 +2,7 @@ import { asMemberId } from '@balsa/raft'
 import type { ListedGroup } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
 import { groupReport } from './group-report.js'
+import { findBehind } from './members-behind.js'
 import type { OwnMember } from './own-reports.js'
 
 const HOSTS = ['a', 'b', 'c', 'd']
@@ -42,4 +43,29 @@ it.each([
 it('takes the leader from the highest term, the lag from the highest commit index, and the size of the largest copy', () => {
   const { leader, lag, bytes } = judge(SETTLED, { b: { leader: 'b', term: 3, commitIndex: 14, appliedIndex: 14 }, c: { bytes: 300 } })
   expect({ leader, lag, bytes }).toEqual({ leader: 'b', lag: 5, bytes: 300 })
+})
+
+/** A busy group: a commits 10,000 entries between two reports. `positionOf` gives the last member's index in each round. */
+function behindIn(group: ListedGroup, positionOf: (round: number) => number, timeoutMs = 30_000) {
+  let round = 1
+  const last = group.votes.flat().at(-1)
+  const at = (index: number): OwnMember => ({ ...RUNNING, commitIndex: index, appliedIndex: index })
+  const reports = () => new Map(group.votes.flat().map(({ id }) => [id, at(id === last?.id ? positionOf(round) : round * 10_000)]))
+  const ask = async () => {
+    round++
+    return reports()
+  }
+  return findBehind([group], reports(), ask, performance.now() + timeoutMs)
+}
+
+it('finds a member that stays behind, but not one that trails a busy group, is joining, or was not watched for long enough', async () => {
+  const [stuck, crawling, ...others] = await Promise.all([
+    behindIn(SETTLED, () => 9),
+    behindIn(SETTLED, (round) => round),
+    behindIn(SETTLED, (round) => (round - 1) * 10_000),
+    behindIn(MOVING, () => 9),
+    behindIn(SETTLED, () => 9, 1000),
+  ])
+  expect([stuck, crawling]).toEqual([new Set([on('c').id]), new Set([on('c').id])])
+  expect(others.map(({ size }) => size)).toEqual([0, 0, 0])
 })

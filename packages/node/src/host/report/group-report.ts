@@ -9,7 +9,7 @@ function highest(values: readonly (number | null)[]): number | null {
   return known.length === 0 ? null : Math.max(...known)
 }
 
-function changeOf({ votes, joining = [], leaving = [] }: ListedGroup, id: MemberId): MemberReport['change'] {
+export function changeOf({ votes, joining = [], leaving = [] }: ListedGroup, id: MemberId): MemberReport['change'] {
   const moved = votes.find((members) => members.length > 1 && members.some((member) => member.id === id))
   if (moved !== undefined) return moved.at(-1)?.id === id ? 'joining' : 'leaving'
   if (leaving.includes(id)) return 'leaving'

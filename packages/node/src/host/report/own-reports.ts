@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { freeDiskBytes } from '@balsa/host/internal'
 import { asMemberId, BalsaError, type MemberId, type Replica } from '@balsa/raft'
 import type { MemberView } from '@balsa/raft/internal'
+import { SHORTAGE, type ShortageSource } from '../../replica/supervised-replica.js'
 import type { MemberReport } from './report-types.js'
 import { reportedError } from './reported-error.js'
 
@@ -15,6 +16,15 @@ export const REPORT_METHOD = 'balsa.host.report'
 export const MEMBERS_PER_CALL = 250
 /** How long a member may take to apply what it knows to be committed. */
 const APPLY_MS = 1000
+
+const SHORTAGE_ERRORS = {
+  'disk-full': { code: 'DISK_FULL', message: 'its disk is full, so it refuses writes', hint: 'Free space, or move groups away.' },
+  'no-descriptors': {
+    code: 'IO_ERROR',
+    message: 'its host is out of file descriptors, so its writes may wait',
+    hint: "Raise that process's limit on open files, or move groups away.",
+  },
+} as const
 
 export interface OwnMember extends Pick<MemberReport, 'state' | 'leader' | 'term' | 'appliedIndex' | 'bytes' | 'directory' | 'error'> {
   readonly commitIndex: number | null
@@ -59,19 +69,24 @@ export class OwnReports {
   }
 }
 
-async function describe({ state, error, replica, directory }: MemberView): Promise<OwnMember> {
+async function describe({ state, error, replica, opened, directory }: MemberView): Promise<OwnMember> {
   const status = replica?.status()
   const [bytes, isStalled] = await Promise.all([sizeOf(directory), state === 'running' && replica !== null && hasStalled(replica)])
+  const shortage = state === 'running' ? shortageOf(opened) : null
   return {
-    state: isStalled ? 'stalled' : state,
+    state: shortage ?? (isStalled ? 'stalled' : state),
     leader: status?.configuration.members.find(({ id }) => id === status.leaderId)?.name ?? null,
     term: status?.term ?? null,
     commitIndex: status?.commitIndex ?? null,
     appliedIndex: status?.appliedIndex ?? null,
     bytes,
     directory,
-    error: error && reportedError(error),
+    error: shortage === null ? error && reportedError(error) : SHORTAGE_ERRORS[shortage],
   }
+}
+
+function shortageOf(opened: object | null): keyof typeof SHORTAGE_ERRORS | null {
+  return opened === null ? null : (opened as ShortageSource)[SHORTAGE]()
 }
 
 async function hasStalled(replica: Replica): Promise<boolean> {

@@ -16,10 +16,25 @@ export interface MemberReport {
   /** The name of its host. */
   readonly host: string
   /**
-   * As in `list`, or `stalled` if its disk hangs or it takes over a second to apply what is committed. `unreachable` and `too-old` are the
-   * states of a host that has sent no report.
+   * As in `list`, or one of these:
+   *
+   * - `stalled`: its disk hangs, or it takes over a second to apply what it knows to be committed.
+   * - `behind`: it knows a leader, but after two seconds still lacks entries that another member has reported as committed.
+   * - `disk-full`, `no-descriptors`: its storage waits for disk space, or for a file descriptor.
+   * - `unreachable`, `too-old`: its host has sent no report.
    */
-  readonly state: 'opening' | 'running' | 'stalled' | 'no-majority' | 'closed' | 'failed' | 'unreachable' | 'too-old'
+  readonly state:
+    | 'opening'
+    | 'running'
+    | 'stalled'
+    | 'behind'
+    | 'disk-full'
+    | 'no-descriptors'
+    | 'no-majority'
+    | 'closed'
+    | 'failed'
+    | 'unreachable'
+    | 'too-old'
   /** Whether a move or a resize is adding or removing it. */
   readonly change: 'joining' | 'leaving' | null
   /** The host that leads, if this member knows it. */
@@ -34,7 +49,7 @@ export interface MemberReport {
   readonly bytes: number | null
   /** Its directory on its host. The log is in `raft`, and the state machine's files are in `machine`. */
   readonly directory: string | null
-  /** Why it has failed, whom it needs for a majority, or why its host has sent no report. */
+  /** Why it has failed, what it lacks, whom it needs for a majority, or why its host has sent no report. */
   readonly error: ReportedError | null
 }
 
