@@ -124,7 +124,7 @@ export class PlacementCalls<Opened extends OpenedMember> {
     const outcome = (): true | BalsaError | undefined => {
       const problem = list.relocations.of(null)?.end?.problem
       if (typeof problem !== 'string') return problem === null || undefined
-      return new BalsaError('ABORTED', `the rebalance has left out a host: ${problem}`, { hint: 'Mend the cause, and rebalance again.' })
+      return new BalsaError('ABORTED', `the rebalance is incomplete: ${problem}`, { hint: 'Mend the cause, and rebalance again.' })
     }
     await this.untilEnded(outcome, limit, late)
   }

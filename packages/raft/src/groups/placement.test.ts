@@ -205,6 +205,20 @@ it('a drain and a rebalance leave out a group that has failed, and move the othe
   expect({ places: placesOn(a), moves: movesOn(a) }).toEqual({ places: ['a', 'bcd', 'bcd'], moves: 0 })
 })
 
+it('a rebalance fails if it has left out a group that should move, but does not serve', async () => {
+  const { hosts, a } = await start('abc')
+  for (const name of ['x', 'y']) {
+    await hosts.run(a.groups.create(name, { ...hosts.limit, hosts: ['a'] }))
+    await hosts.write('a', name, POISON).catch(ignore)
+  }
+  await expect(hosts.run(a.groups.rebalance(hosts.limit))).rejects.toMatchObject({
+    code: 'ABORTED',
+    message: expect.stringContaining('has not moved "x", "y"'),
+  })
+  await hosts.run(a.groups.delete('y', hosts.limit))
+  await hosts.run(a.groups.rebalance(hosts.limit))
+})
+
 describe('resize', () => {
   it.each(['abc', 'abcd'])('removes the member that has failed from %s', async (on) => {
     const { hosts, a } = await start('abcd')

@@ -102,31 +102,46 @@ function gainOf(layout: Layout, group: ListedGroup, from: string, to: string): G
   return { inZone: countInZone(layout, from, others) - countInZone(layout, to, others), load: layout.loadOf(from) - layout.loadOf(to) }
 }
 
+type Move = Pick<Extract<RelocationStep, { readonly type: 'move' }>, 'name' | 'from' | 'to'>
+
+/** Returns a function that finds the move with the highest gain among some groups, if any move has a gain. */
+function moveFinder({ failures }: Relocation, { list, candidates }: Facts): (groups: readonly ListedGroup[]) => Move | undefined {
+  const layout = list.layout()
+  const up = candidates.flatMap(({ host, isUp }) => (isUp ? host : []))
+  const usable = up.filter((host) => failures.every((failure) => failure.host !== host))
+  const withRoom = usable.filter((host) => list.refusalToPlace(null, host) === null)
+  return (groups) => {
+    // A difference of one group would only change sides.
+    let best: { readonly gain: Gain; readonly move?: Move } = { gain: { inZone: 0, load: 1 } }
+    for (const group of groups) {
+      const isChanging = group.votes.some(({ length }) => length > 1) || resizedIn(group).length > 0
+      if (isChanging) continue
+      for (const from of group.votes.flat().filter(({ host }) => up.includes(host))) {
+        for (const to of withRoom.filter((host) => !isOn(group, host))) {
+          const gain = gainOf(layout, group, from.host, to)
+          if (exceeds(gain, best.gain)) best = { gain, move: { name: group.name, from, to } }
+        }
+      }
+    }
+    return best.move
+  }
+}
+
 /** Each move spreads a group over more zones, or else evens out the loads. So the moves come to an end. */
 function nextOfRebalance(relocation: Relocation, facts: Facts): RelocationStep {
   const { list } = facts
   const { id, hosts, failures, lastGroups } = relocation
-  const layout = list.layout()
-  const up = facts.candidates.flatMap(({ host, isUp }) => (isUp ? host : []))
-  const usable = up.filter((host) => failures.every((failure) => failure.host !== host))
-  // A difference of one group would only change sides.
-  let best: { readonly gain: Gain; readonly step?: RelocationStep } = { gain: { inZone: 0, load: 1 } }
-  const withRoom = usable.filter((host) => list.refusalToPlace(null, host) === null)
-  for (const group of lastGroups?.flatMap((name) => list.groups.get(name) ?? []) ?? list.groups.values()) {
-    const isChanging = group.votes.some(({ length }) => length > 1) || resizedIn(group).length > 0
-    if (isChanging || facts.unserved.has(group.name) || !hasMajorityUp(group, facts)) continue
-    for (const from of group.votes.flat().filter(({ host }) => up.includes(host))) {
-      for (const to of withRoom.filter((host) => !isOn(group, host))) {
-        const gain = gainOf(layout, group, from.host, to)
-        if (exceeds(gain, best.gain)) best = { gain, step: { type: 'move', id, name: group.name, from, to } }
-      }
-    }
-  }
-  if (best.step !== undefined) return best.step
+  const findMove = moveFinder(relocation, facts)
+  const isSkipped = (group: ListedGroup): boolean => facts.unserved.has(group.name) || !hasMajorityUp(group, facts)
+  const groups = lastGroups?.flatMap((name) => list.groups.get(name) ?? []) ?? [...list.groups.values()]
+  const move = findMove(groups.filter((group) => !isSkipped(group)))
+  if (move !== undefined) return { type: 'move', id, ...move }
   const awaitsHost = facts.candidates.some(({ host, isUp }) => !isUp && hosts.includes(host))
   if (awaitsHost) return 'wait'
   const moving = [...new Set(list.inFlight(relocation).map(({ name }) => name))]
   if (moving.length > 0) return moving.length === lastGroups?.length ? 'wait' : { type: 'limitRelocation', id, lastGroups: moving }
-  const failure = failures.at(-1)
-  return { type: 'endRelocation', id, problem: failure === undefined ? null : describeFailure(failure) }
+  const unmoved = [...list.groups.values()].flatMap((group) => (isSkipped(group) && findMove([group]) !== undefined ? group.name : []))
+  const problems = failures.slice(-1).map((failure) => `it has left out a host, because ${describeFailure(failure)}`)
+  if (unmoved.length > 0) problems.push(`it has not moved ${someNames(unmoved)}, which no member serves`)
+  return { type: 'endRelocation', id, problem: problems.length === 0 ? null : problems.join('; ') }
 }
