@@ -1,6 +1,8 @@
 import { copyFileSync, readdirSync, readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { saveBackup } from '../../../node/src/embedded/save-backup.js'
+import { machineBackupHeader } from '../../../node/src/replica/backup-format.js'
 import { backupName } from '../hosts/backup-name.js'
 import { callHost } from '../hosts/host-call.js'
 import { HostCluster } from '../hosts/host-cluster.js'
@@ -161,3 +163,27 @@ it('gives up on a snapshot that never yields, in the backup and in close', async
   await on('a').close()
   expect(logger.warn).toHaveBeenCalledWith({ group: 'acme' }, expect.stringContaining('closing without it'))
 }, 40_000)
+
+it('lets a stale backup replace an older or damaged file, but not a newer one', async () => {
+  const { root, on, count, balsactl } = await localHosts(['a'])
+  const directory = join(root, 'saved')
+  const file = join(directory, 'acme.backup')
+  const backup = (...args: string[]) => balsactl('group', 'backup', directory, ...args)
+  const saveNewer = () =>
+    saveBackup(file, async function* () {
+      yield machineBackupHeader({ index: 1000, timeMs: 0, group: 'acme' })
+    })
+  await on('a').create('acme')
+  expect(await backup('--stale')).toMatchObject({ code: 0 })
+  await count('acme')
+  expect(await backup('--stale')).toMatchObject({ code: 0 })
+
+  await saveNewer()
+  const newer = readFileSync(file)
+  expect(await backup('--stale')).toMatchObject({ code: 1, err: expect.stringContaining('does not replace a newer one') })
+  expect({ names: readdirSync(directory), bytes: readFileSync(file) }).toEqual({ names: ['acme.backup'], bytes: newer })
+  truncateSync(file, 100)
+  expect(await backup('--stale')).toMatchObject({ code: 0 })
+  await saveNewer()
+  expect(await backup()).toMatchObject({ code: 0 })
+})

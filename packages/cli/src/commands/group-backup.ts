@@ -1,11 +1,20 @@
 /** `balsactl group backup`: streams each group's backup from one of its members into a file on this machine. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type BackupInfo, type ClusterReport, type GroupReport, type MemberReport, publishBackup, syncName } from '@balsa/node/internal'
+import {
+  type BackupInfo,
+  type ClusterReport,
+  type GroupReport,
+  type MemberReport,
+  publishBackup,
+  readSaved,
+  type SavedSnapshot,
+  syncName,
+} from '@balsa/node/internal'
 import { BalsaError } from '@balsa/raft'
 import { unknownGroup } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server/internal'
-import { messageOf } from '@balsa/util/internal'
+import { codeOf, messageOf } from '@balsa/util/internal'
 import { backupName } from '../hosts/backup-name.js'
 import { download } from '../hosts/host-call.js'
 import { HostCluster, hostOptions } from '../hosts/host-cluster.js'
@@ -94,12 +103,27 @@ async function saveAll(plan: Plan, groups: readonly GroupReport[], io: Io, show:
   return outcome
 }
 
+/** Throws INVALID if the file at `path` is an intact backup of a later state of the group. */
+async function requireNotOlder(path: string, name: string, { head }: SavedSnapshot): Promise<void> {
+  const earlier = await readSaved(path).catch((error: unknown) => {
+    if (codeOf(error) === 'ENOENT' || codeOf(error) === 'INVALID') return null
+    throw error
+  })
+  // Below cluster version 9, a backup does not name its group.
+  if (earlier?.isMachineState !== true || (earlier.group ?? name) !== name || earlier.head.appliedIndex <= head.appliedIndex) return
+  const indexes = `${path} has index ${earlier.head.appliedIndex}, and this member only ${head.appliedIndex}`
+  throw new BalsaError('INVALID', `a stale backup does not replace a newer one: ${indexes}; to save it, name another directory`)
+}
+
 /** Tries the members that run, the most advanced first. */
 async function save(plan: Plan, group: GroupReport, onProgress: (bytes: number) => void): Promise<BackupInfo & { readonly host: string }> {
   const { cluster, report, stale, timeoutMs, signal } = plan
   // A stalled member may never reach a point between two batches. Without --stale, the wait for the leader finds that out soon.
   const running = group.members.filter(({ state }) => SENDING_STATES.has(state) || (state === 'stalled' && !stale))
   const names = new Set(running.sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0)).map(({ host }) => host))
+  const path = join(plan.directory, backupName(group.name))
+  // Any other backup has every acknowledged write, even if a restore has lowered the group's index.
+  const check = stale ? (saved: SavedSnapshot) => requireNotOlder(path, group.name, saved) : undefined
   const failures: string[] = []
   for (const host of [...names].flatMap((name) => report.hosts.filter((each) => each.name === name))) {
     async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -110,10 +134,7 @@ async function save(plan: Plan, group: GroupReport, onProgress: (bytes: number) 
       }
     }
     try {
-      return {
-        ...(await publishBackup(join(plan.directory, backupName(group.name)), (file) => writeFile(file, chunks()))),
-        host: host.name,
-      }
+      return { ...(await publishBackup(path, (file) => writeFile(file, chunks()), check)), host: host.name }
     } catch (error) {
       if (signal.aborted) throw new Error('interrupted', { cause: error })
       if (!(error instanceof BalsaError)) throw error

@@ -6,10 +6,13 @@ import { writeBackup } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { messageOf } from '@balsa/util/internal'
 import { syncName } from '../restore/sync-name.js'
-import { readSaved } from '../restore/saved-snapshot.js'
+import { readSaved, type SavedSnapshot } from '../restore/saved-snapshot.js'
 import type { BackupInfo } from './management-types.js'
 
 type State = () => AsyncIterable<Uint8Array>
+type Write = (file: FileHandle) => Promise<void>
+/** Gets the verified backup just before it replaces any earlier file, and rejects to keep that file. */
+type Check = (saved: SavedSnapshot) => Promise<void>
 
 /** What follows a backup's name in the name of its partial file. */
 const PARTIAL_SUFFIX = /^\.[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.part$/
@@ -19,12 +22,12 @@ const COPY_BYTES = 1024 * 1024
 export const saveBackup = (path: string, state: State): Promise<BackupInfo> => publishBackup(path, (file) => writeState(file, state))
 
 /** Like `saveBackup`, for the bytes that `write` puts into the file. */
-export async function publishBackup(path: string, write: (file: FileHandle) => Promise<void>): Promise<BackupInfo> {
+export async function publishBackup(path: string, write: Write, check?: Check): Promise<BackupInfo> {
   const existing = await lstat(path).catch(() => null)
   if (existing?.isFile() === false) throw new BalsaError('INVALID', `backup: ${path} exists and is not a regular file`)
   await removePartialFiles(path)
   try {
-    return await writeAndRename(path, write)
+    return await writeAndRename(path, write, check)
   } catch (cause) {
     if (cause instanceof BalsaError) throw cause
     const hint = 'Choose a writable directory with enough space. The member is not affected.'
@@ -40,17 +43,20 @@ async function removePartialFiles(path: string): Promise<void> {
   await Promise.allSettled(partial.map((name) => rm(join(directory, name))))
 }
 
-async function writeAndRename(path: string, write: (file: FileHandle) => Promise<void>): Promise<BackupInfo> {
+async function writeAndRename(path: string, write: Write, check: Check | undefined): Promise<BackupInfo> {
   const partial = `${path}.${randomUUID()}.part`
   const fileSystem = new NodeFileSystem()
   const file = await open(partial, 'wx+', 0o600)
   try {
     await write(file)
     await file.sync()
-    const saved = readSaved(partial)
+    const saved = readSaved(partial).then(async (verified) => {
+      await check?.(verified)
+      return verified
+    })
     await Promise.allSettled([saved])
     // A later backup to this path cannot tell a running one from a killed one, and may have removed the file. Its bytes are still readable.
-    if (!(await fileSystem.exists(partial))) return await writeAndRename(path, (copy) => writeFile(copy, bytesOf(file)))
+    if (!(await fileSystem.exists(partial))) return await writeAndRename(path, (copy) => writeFile(copy, bytesOf(file)), check)
     const { head, fileBytes, sha256 } = await saved
     await file.close()
     // Use NodeFileSystem's rename, which waits if a virus scanner has opened the new file.
