@@ -45,7 +45,7 @@ export class OpenConnections {
     return true
   }
 
-  /** Marks the connection from `remote` (address and port) as a member's, which protects it from eviction. */
+  /** Marks the connection from `remote` (address and port) as a member's or an operator's, which protects it from eviction. */
   isMember(remote: string): void {
     this.#unauthenticated.delete(remote)
   }

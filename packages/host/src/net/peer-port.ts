@@ -38,6 +38,14 @@ export interface Upgrade {
   readonly socket: Socket
   /** Whether the caller has authenticated as `host`, by the rule for a peer there. */
   readonly isFor: (host: string) => boolean
+  /** Protects the connection from eviction, like a peer's. Call it only for a caller that could be a peer. */
+  readonly trust: () => void
+}
+
+interface Handlers {
+  readonly onPeer: (socket: Socket) => void
+  readonly onClient: ((socket: Socket) => void) | undefined
+  readonly onOperator: ((socket: Socket) => void) | undefined
 }
 
 const TLS_HANDSHAKE_RECORD = 0x16
@@ -48,8 +56,8 @@ export class PeerPort {
   readonly #options: PeerPortOptions
   /** Peers whose last TLS handshake failed. */
   readonly #withoutTls = new Set<string>()
-  /** The time limits of the connections that have sent an HTTP request. */
-  readonly #httpTimers = new WeakMap<object, Timer>()
+  /** The connections that have sent an HTTP request, with their time limits. */
+  readonly #requests = new WeakMap<object, { readonly timer: Timer; readonly handlers: Handlers }>()
   readonly #http = createHttpServer(({ url }, response) => {
     const members = url === '/members' ? this.#options.members?.() : undefined
     const status = members === undefined ? 404 : members === null || 'starting' in members ? 503 : 200
@@ -64,8 +72,10 @@ export class PeerPort {
     this.#http.on('upgrade', ({ headers, socket }, stream, head) => {
       // A caller sends nothing more until it has the response.
       if (stream !== socket || head.length > 0) return void socket.destroy()
-      this.#httpTimers.get(socket)?.cancel()
-      onUpgrade({ protocol: headers.upgrade ?? '', socket, isFor: (host) => this.#isFor(socket, host) })
+      const request = this.#requests.get(socket)
+      request?.timer.cancel()
+      const trust = (): void => request?.handlers.onOperator?.(socket)
+      onUpgrade({ protocol: headers.upgrade ?? '', socket, isFor: (host) => this.#isFor(socket, host), trust })
     })
   }
 
@@ -73,7 +83,7 @@ export class PeerPort {
   socketsFor(listener: Listener): PeerSockets {
     return {
       connect: this.#connect,
-      createServer: (onPeer, onClient) => this.#createServer(listener, onPeer, onClient),
+      createServer: (onPeer, onClient, onOperator) => this.#createServer(listener, { onPeer, onClient, onOperator }),
       isFor: (socket, host) => this.#isFor(socket, host),
     }
   }
@@ -119,10 +129,10 @@ export class PeerPort {
     return socket.once('connect', () => socket.prependOnceListener('close', fallBack))
   }
 
-  #createServer({ plain }: Listener, onPeer: (socket: Socket) => void, onClient?: (socket: Socket) => void): Server {
-    const tls = this.#options.secure?.createServer((socket) => this.#route(socket, onPeer), onClient)
+  #createServer({ plain }: Listener, handlers: Handlers): Server {
+    const tls = this.#options.secure?.createServer((socket) => this.#route(socket, handlers), handlers.onClient)
     if (tls !== undefined && plain !== true) return tls
-    const server = PLAIN_SOCKETS.createServer((socket) => this.#route(socket, onPeer, tls))
+    const server = PLAIN_SOCKETS.createServer((socket) => this.#route(socket, handlers, tls))
     tls?.on('tlsClientError', (error: Error, socket: Socket) => {
       server.emit('tlsClientError', error, socket)
       socket.destroy()
@@ -131,17 +141,17 @@ export class PeerPort {
   }
 
   /** Routes a connection to TLS, HTTP or the peer protocol by its first byte. */
-  #route(socket: Socket, onPeer: (socket: Socket) => void, tls?: Server): void {
+  #route(socket: Socket, handlers: Handlers, tls?: Server): void {
     if (socket.destroyed) return
     const timer = this.#options.clock.setTimer(DEFAULT_LIMITS.handshakeTimeoutMs, () => socket.destroy())
     socket.on('error', () => undefined).once('close', () => timer.cancel())
     socket.once('data', (head: Buffer) => {
       socket.pause().unshift(head)
-      if (head[0] === HTTP_GET) this.#httpTimers.set(socket, timer)
+      if (head[0] === HTTP_GET) this.#requests.set(socket, { timer, handlers })
       else timer.cancel()
       if (head[0] === TLS_HANDSHAKE_RECORD && tls !== undefined) return void tls.emit('connection', socket)
       if (head[0] === HTTP_GET) this.#http.emit('connection', socket)
-      else onPeer(socket)
+      else handlers.onPeer(socket)
       socket.resume()
     })
   }

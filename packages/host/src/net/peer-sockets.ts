@@ -6,9 +6,10 @@ export interface PeerSockets {
   readonly connect: Connect
   /**
    * Creates a server that is not listening yet. `onConnection` is called when a connection is ready for data. `onClient` is called instead
-   * for a client that has proved that it has the shared secret, so never with certificates or plain TCP.
+   * for a client that has proved that it has the shared secret, so never with certificates or plain TCP. `onOperator` is called for a
+   * connection that a host has accepted as its operator's.
    */
-  createServer(onConnection: (socket: Socket) => void, onClient?: (socket: Socket) => void): Server
+  createServer(onConnection: (socket: Socket) => void, onClient?: (socket: Socket) => void, onOperator?: (socket: Socket) => void): Server
   /** Whether the peer of an accepted connection has authenticated as `host`, a name or an IP address. Always true without certificates. */
   isFor(socket: Socket, host: string): boolean
 }

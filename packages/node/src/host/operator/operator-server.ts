@@ -62,11 +62,12 @@ export class OperatorServer {
     for (const socket of this.#transfers) socket.destroy()
   }
 
-  readonly accept = ({ protocol, socket, isFor }: Upgrade): void => {
+  readonly accept = ({ protocol, socket, isFor, trust }: Upgrade): void => {
     if (protocol !== OPERATOR_PROTOCOL) return refuse(socket, '400 Bad Request')
     const hosts = this.#operated?.listReplica.status().configuration.members ?? []
     if (this.#operated === null || hosts.length === 0) return refuse(socket, '503 Service Unavailable')
     if (!hosts.some(({ address }) => isFor(parseAddress(address).host))) return refuse(socket, '403 Forbidden')
+    trust()
     const greeting: Greeting = { name: this.#operated.name, clusterId: this.#operated.clusterId() }
     const headers = `Connection: Upgrade\r\nUpgrade: ${OPERATOR_PROTOCOL}\r\n${GREETING_HEADER}: ${percentJson(greeting)}`
     socket.write(`HTTP/1.1 101 Switching Protocols\r\n${headers}\r\n\r\n`)
