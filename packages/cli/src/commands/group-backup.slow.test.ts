@@ -1,10 +1,13 @@
-import { readdirSync, readFileSync, truncateSync } from 'node:fs'
+import { copyFileSync, readdirSync, readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { saveBackup } from '../../../node/src/embedded/save-backup.js'
+import { machineBackupHeader } from '../../../node/src/replica/backup-format.js'
 import { backupName } from '../hosts/backup-name.js'
 import { callHost } from '../hosts/host-call.js'
+import { HostCluster } from '../hosts/host-cluster.js'
 import { HostDialer } from '../hosts/host-dialer.js'
-import { localHosts } from '../hosts/local-hosts.test-support.js'
+import { localHosts, SECRET } from '../hosts/local-hosts.test-support.js'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }
 const MIB = 1024 * 1024
@@ -98,8 +101,89 @@ it('keeps the group, and no staged files, if an upload ends early', async () => 
     protocol: 'balsa',
   })
   const connection = { ...(await dialer.dial(addresses['a'] ?? '')), silenceMs: 30_000 }
-  const call = { type: 'restore', name: 'acme', index: 1, timeMs: 0, timeoutMs: 30_000 } as const
+  const call = { type: 'restore', name: 'acme', replace: true, index: 1, timeMs: 0, timeoutMs: 30_000 } as const
   await expect(callHost(connection, call, partial())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   await vi.waitFor(() => expect(folders()).toEqual(before), PATIENCE)
   expect(await count('acme')).toBe(2)
+})
+
+/** Runs `work` once, after a restore has made its own checks, and before it calls a host. */
+function beforeRestoreCall(work: () => unknown): void {
+  const spy = vi.spyOn(HostCluster.prototype, 'connectToOneOf').mockImplementation(async function (this: HostCluster, ...args) {
+    spy.mockRestore()
+    await work()
+    return this.connectToOneOf(...args)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+it('keeps the group if the file is replaced during a restore', async () => {
+  const { root, on, count, balsactl } = await localHosts(['a'])
+  await Promise.all([on('a').create('acme'), on('a').create('other')])
+  await balsactl('group', 'backup', root)
+  await count('acme')
+  beforeRestoreCall(() => copyFileSync(join(root, 'other.backup'), join(root, 'acme.backup')))
+  expect(await balsactl('group', 'restore', 'acme', root, '--replace')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('has changed since it was verified'),
+  })
+  expect(await count('acme')).toBe(2)
+})
+
+it('keeps a group that is created during a restore without --replace', async () => {
+  const { root, on, count, balsactl } = await localHosts(['a'])
+  await on('a').create('acme')
+  await balsactl('group', 'backup', root)
+  await on('a').delete('acme')
+  beforeRestoreCall(() =>
+    on('a')
+      .create('acme')
+      .then(() => count('acme')),
+  )
+  expect(await balsactl('group', 'restore', 'acme', root)).toMatchObject({ code: 1, err: expect.stringContaining('GROUP_EXISTS') })
+  expect(await count('acme')).toBe(2)
+})
+
+it('gives up on a snapshot that never yields, in the backup and in close', async () => {
+  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  const { root, on, balsactl, faults } = await localHosts(['a'], { secret: SECRET, logger })
+  await on('a').create('acme')
+  const hang = Promise.withResolvers<void>()
+  onTestFinished(() => hang.resolve())
+  faults.beforeSnapshot = () => hang.promise
+  // Shorten the host's limit of one minute.
+  const { setTimeout: setRealTimeout } = globalThis
+  const timers = vi
+    .spyOn(globalThis, 'setTimeout')
+    .mockImplementation((callback, ms, ...args) => setRealTimeout(callback, ms === 60_000 ? 1500 : ms, ...args))
+  onTestFinished(() => timers.mockRestore())
+  expect(await balsactl('group', 'backup', root)).toMatchObject({ code: 1, err: expect.stringContaining('has yielded nothing') })
+  timers.mockRestore()
+  delete faults.beforeSnapshot
+  await on('a').close()
+  expect(logger.warn).toHaveBeenCalledWith({ group: 'acme' }, expect.stringContaining('closing without it'))
+}, 40_000)
+
+it('lets a stale backup replace an older or damaged file, but not a newer one', async () => {
+  const { root, on, count, balsactl } = await localHosts(['a'])
+  const directory = join(root, 'saved')
+  const file = join(directory, 'acme.backup')
+  const backup = (...args: string[]) => balsactl('group', 'backup', directory, ...args)
+  const saveNewer = () =>
+    saveBackup(file, async function* () {
+      yield machineBackupHeader({ index: 1000, timeMs: 0, group: 'acme' })
+    })
+  await on('a').create('acme')
+  expect(await backup('--stale')).toMatchObject({ code: 0 })
+  await count('acme')
+  expect(await backup('--stale')).toMatchObject({ code: 0 })
+
+  await saveNewer()
+  const newer = readFileSync(file)
+  expect(await backup('--stale')).toMatchObject({ code: 1, err: expect.stringContaining('does not replace a newer one') })
+  expect({ names: readdirSync(directory), bytes: readFileSync(file) }).toEqual({ names: ['acme.backup'], bytes: newer })
+  truncateSync(file, 100)
+  expect(await backup('--stale')).toMatchObject({ code: 0 })
+  await saveNewer()
+  expect(await backup()).toMatchObject({ code: 0 })
 })

@@ -35,11 +35,19 @@ interface Parts {
 }
 
 const POLL_MS = 50
+/** How long a member that stops waits for the snapshots that backups are reading. */
+const SNAPSHOT_END_MS = 10_000
 
 /** The key of the replica's call that streams a backup anywhere. */
 export const BACK_UP_TO: unique symbol = Symbol('back up to')
 export interface BackupSource {
   [BACK_UP_TO]<Result>(sink: BackupSink<Result>, request: Pick<BackupRequest, 'stale' | 'timeoutMs'>): Promise<Result>
+}
+
+/** The key of the replica's call that returns which resource its storage is waiting for, if any. */
+export const SHORTAGE: unique symbol = Symbol('shortage')
+export interface ShortageSource {
+  [SHORTAGE](): 'disk-full' | 'no-descriptors' | null
 }
 
 export class SupervisedReplica {
@@ -68,7 +76,7 @@ export class SupervisedReplica {
     const closed = lifecycle.stopped.then(async (error) => {
       this.#fatal = error
       // The state machine closes its files next, so end the snapshots that read them.
-      await Promise.allSettled([...this.#openSnapshots].map((chunks) => chunks.return()))
+      await this.#endSnapshots()
       await parts.beforeUnlock()
       // Ignore a failure to unlock: `closed` must never reject, and the next startup removes a stale lock.
       await lock.close().catch(() => undefined)
@@ -81,6 +89,7 @@ export class SupervisedReplica {
       metrics: () => parts.metrics.render(),
       [ADD_METRICS]: (page: MetricsPage, group: string | null) => parts.metrics.addTo(page, group),
       [BACK_UP_TO]: this.#backUpTo,
+      [SHORTAGE]: this.#shortage,
     })
   }
 
@@ -117,6 +126,23 @@ export class SupervisedReplica {
     const { backUpReplica } = await lateCode('backup', import('./replica-backup.js'))
     const { replica, machine } = this.#parts.lifecycle.front
     return this.#guard(backUpReplica(replica, machine, { ...request, group: this.groupOfBackups() }, this.#openSnapshots, sink))
+  }
+
+  readonly #shortage: ShortageSource[typeof SHORTAGE] = () => {
+    const { space, descriptors } = this.#parts.lifecycle.health
+    if (space.isFull) return 'disk-full'
+    return descriptors.isFull ? 'no-descriptors' : null
+  }
+
+  /** A generator returns only after its pending `next`, so a snapshot that never yields cannot be ended. */
+  async #endSnapshots(): Promise<void> {
+    const ended = Promise.allSettled([...this.#openSnapshots].map((chunks) => chunks.return()))
+    const late = Promise.withResolvers<'late'>()
+    const timer = setTimeout(() => late.resolve('late'), SNAPSHOT_END_MS)
+    const outcome = await Promise.race([ended, late.promise])
+    clearTimeout(timer)
+    if (outcome === 'late')
+      this.#parts.warn(`the state machine's snapshot for a backup has not ended within ${SNAPSHOT_END_MS} ms; closing without it`)
   }
 
   #overrides(): Partial<Replica> & Pick<Replica, 'transferLeadership'> {
