@@ -9,7 +9,16 @@ import type { ReadOptions } from '../../replica/reads/read-options.js'
 import type { Replica } from '../../replica/replica.js'
 import type { SessionOutcome } from '../../replica/sessions/session-table.js'
 import { type Parcel, ParcelKind } from '../link-messages.js'
-import { decodeRequests, encodeResponses, NO_BYTES, type Outcome, type Request, type Response, type Served } from './call-messages.js'
+import {
+  decodeRequests,
+  encodeResponses,
+  NO_BYTES,
+  type Outcome,
+  type Request,
+  type Response,
+  type SentRequest,
+  type Served,
+} from './call-messages.js'
 import type { CallPorts, GroupService } from './call-ports.js'
 import { Gathering } from './gathering.js'
 import { describeThrown } from './thrown.js'
@@ -56,6 +65,16 @@ export class CallServer {
       if (replica instanceof BalsaError) respond(failed(replica))
       else this.#run(replica, request, { untilMs: nowMs + timeoutMs }).then(respond, (error: unknown) => respond(failed(error)))
     }
+  }
+
+  /** Runs a request of this host for one of its own members, without a message. It responds later, never during the call. */
+  serveOwn(member: MemberId, { request, timeoutMs }: SentRequest, respond: (outcome: Outcome, leads: boolean) => void): void {
+    const replica = this.#ports.memberWith(member)
+    if (replica instanceof BalsaError) return this.#ports.clock.defer(() => respond(failed(replica), false))
+    this.#run(replica, request, { untilMs: this.#ports.clock.now() + timeoutMs }).then(
+      (outcome) => respond(outcome, replica.role === 'leader'),
+      (error: unknown) => respond(failed(error), false),
+    )
   }
 
   async #run(replica: Replica, request: Request, limit: { readonly untilMs: number }): Promise<Served> {

@@ -7,6 +7,7 @@ import { tryDecode } from '../../repair/messages.js'
 import { ParcelKind } from '../link-messages.js'
 import { decodeResponses, encodeRequests, type Outcome, type Request, type SentRequest } from './call-messages.js'
 import type { CallPorts } from './call-ports.js'
+import type { CallServer } from './call-server.js'
 import { Gathering } from './gathering.js'
 
 /** A member, and the connection that leads to it. */
@@ -47,14 +48,16 @@ export class Exchange {
   /** The highest index that a member has said to have applied. */
   appliedIndex = 0
   readonly #ports: CallPorts
+  readonly #server: CallServer
   readonly #sent = new NumberMap<Sent>()
   readonly #unsent: Gathering<Sent>
   #bytes = 0
   #lastRef = 0
   #timer: Timer | null = null
 
-  constructor(ports: CallPorts) {
+  constructor(ports: CallPorts, server: CallServer) {
     this.#ports = ports
+    this.#server = server
     this.id = asMemberId(drawId(ports.random))
     this.#unsent = new Gathering(ports.clock, (requests) => this.#transmit(requests))
   }
@@ -71,7 +74,10 @@ export class Exchange {
     const lostAtMs = clock.now() + timeoutMs + LATE_MS + this.#bytes / BYTES_PER_MS
     const sent = { ref, timeoutMs, request, target, receiver, lostAtMs }
     this.#sent.set(ref, sent)
-    this.#unsent.add(sent, request.payload.length)
+    // Other requests need `appliedIndex`, which comes with a message.
+    if (request.type === 'service' && target.hostName === this.#ports.name)
+      this.#server.serveOwn(target.member, sent, (outcome, leads) => this.#end(ref, outcome, leads))
+    else this.#unsent.add(sent, request.payload.length)
     this.#timer ??= clock.setTimer(CHECK_MS, this.#check)
     return ref
   }

@@ -35,7 +35,7 @@ export class GroupCalls {
     if (this.#isClosed) throw hostStopped()
     const known = this.#routes.get(group.id)
     if (known !== undefined) return Object.assign(known, { group })
-    const route = new GroupRoute(this.ports, this.#guards, group)
+    const route = new GroupRoute(this.ports, this.#guards, this.#server, group)
     this.#routes.set(group.id, route)
     this.#listening.set(route.exchange.id, route)
     return route
