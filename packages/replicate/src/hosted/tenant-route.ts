@@ -47,6 +47,13 @@ interface Attempt extends Limit {
 
 const resultOf = ({ type, value }: Required<TenantResponse>): CommandResult => ({ ok: type === 'returned', value })
 
+function outcomeIn({ value }: { readonly value: Uint8Array }): Proposed<SessionOutcome<CommandResult>> {
+  const response = decodeResponse(value)
+  const [index, term] = [asIndex(response.position), asTerm(0)]
+  if (response.type === 'forgotten') return { index, term, result: 'forgotten' }
+  return { index, term, result: response.type === 'empty' ? { index, term } : { index, term, result: resultOf(response) } }
+}
+
 export class TenantRoute {
   readonly #ports: RoutePorts
   readonly #group: number
@@ -100,15 +107,9 @@ export class TenantRoute {
     return response.type === 'empty' ? null : { result: resultOf(response), version: response.position, group: this.#group }
   }
 
-  async #attempt(command: Uint8Array, { history, ...limit }: Attempt): Promise<Proposed<SessionOutcome<CommandResult>>> {
+  #attempt(command: Uint8Array, { history, untilMs, signal }: Attempt): Promise<Proposed<SessionOutcome<CommandResult>>> {
     const payload = encodeRequest(this.#ports.programId, { type: 'call', precaution: history.precaution, payload: command })
-    try {
-      const response = decodeResponse((await this.#dispatcher.attempt({ type: 'service', effect: 'command', payload }, limit)).value)
-      const place = { index: asIndex(response.position), term: asTerm(0) }
-      if (response.type === 'forgotten') return { ...place, result: 'forgotten' }
-      return { ...place, result: response.type === 'empty' ? place : { ...place, result: resultOf(response) } }
-    } catch (error) {
-      return history.record(error)
-    }
+    const limit = signal === undefined ? { untilMs } : { untilMs, signal }
+    return this.#dispatcher.attempt({ type: 'service', effect: 'command', payload }, limit).then(outcomeIn, history.record)
   }
 }

@@ -50,7 +50,7 @@ export class TenantService implements GroupService {
         this.#requireFit(program)
         return encodeResponse({ type: 'empty' })
       case 'call':
-        return encodeResponse(await this.#call(payload, precaution, limit))
+        return this.#call(payload, precaution, limit)
       case 'read':
         return encodeResponse(answered(await instance.queries.answer(payload, limit, isLimited)))
       case 'watch':
@@ -67,14 +67,14 @@ export class TenantService implements GroupService {
     if (lacking !== undefined && refusesWhenOutdated) throw new BalsaError('UNSUPPORTED', lackingMessage(lacking), { hint: LACKING_HINT })
   }
 
-  async #call(command: Uint8Array, precaution: Precaution | undefined, limit: Limit): Promise<TenantResponse> {
+  async #call(command: Uint8Array, precaution: Precaution | undefined, limit: Limit): Promise<Uint8Array> {
     if (!this.instance.isReady) throw new BalsaError('UNAVAILABLE', 'the member has not run its migrations yet')
     try {
       const { index, result: outcome } = await this.instance.dispatcher.propose(command, limit, { precaution })
-      if (outcome === 'forgotten') return { type: 'forgotten', position: index }
+      if (outcome === 'forgotten') return encodeResponse({ type: 'forgotten', position: index })
       this.#onOutcome?.('ok')
       const fits = 'result' in outcome && outcome.result.value.length + RESPONSE_HEADER_BYTES <= MAX_CALL_BYTES
-      return fits ? responseOf(outcome.result, index) : { type: 'empty', position: index }
+      return encodeResponse(fits ? responseOf(outcome.result, index) : { type: 'empty', position: index })
     } catch (error) {
       this.#onOutcome?.(outcomeOf(error))
       throw error
