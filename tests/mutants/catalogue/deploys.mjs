@@ -33,7 +33,10 @@ export const deploys = [
   {
     key: 'Y5',
     title: 'old code runs the calls of new code',
-    patches: [['replicate/routing', '!migrations.every((name) => own.has(name))', 'false']],
+    patches: [
+      ['replicate/routing', '!migrations.every((name) => own.has(name))', 'false'],
+      ['replicate/routing', 'version === this.programId[0]', 'true'],
+    ],
     swarm: ['deploy'],
   },
   {
@@ -45,7 +48,7 @@ export const deploys = [
   {
     key: 'Y7',
     title: 'a backup forgets the migrations that the state requires, and the fields that it has had',
-    patches: [['replicate/command-machine', '...(schema && { schema }), ', '']],
+    patches: [['replicate/command-machine', '...(schema && { schema }),', '']],
     swarm: ['deploy'],
   },
   {
