@@ -14,6 +14,12 @@ interface Call {
 const tenantOf = ({ host, param }: Call) => host.tenant(param('tenant'))
 const commandsOf = (call: Call) => tenantOf(call).commandsWith({ requestId: call.requestId })
 
+/** A tenant that exists is no error, so that the request can be repeated. */
+const createTenant = ({ host, param }: Call): Promise<void> =>
+  host.create(param('tenant')).catch((error: unknown) => {
+    if (!(error instanceof BalsaError) || error.code !== 'GROUP_EXISTS') throw error
+  })
+
 /** Sends the number of free seats as server-sent events. A slow client holds back the loop, and so gets only the latest number. */
 async function streamFreeSeats(call: Call): Promise<void> {
   const { param, response } = call
@@ -36,7 +42,7 @@ const route = (method: string, pathname: string, run: (call: Call) => Promise<un
 
 const ROUTES = [
   route('GET', '/ready', ({ host }) => host.ready({ timeoutMs: 1000 })),
-  route('PUT', '/:tenant', ({ host, param }) => host.create(param('tenant'))),
+  route('PUT', '/:tenant', createTenant),
   route('PUT', '/:tenant/shows/:show', (call) => commandsOf(call).addShow(call.param('show'), Number(call.param('seats')))),
   route('GET', '/:tenant/shows/:show/free', (call) => tenantOf(call).queries.free(call.param('show'))),
   route('GET', '/:tenant/shows/:show/events', streamFreeSeats),
@@ -46,7 +52,7 @@ const ROUTES = [
 ]
 
 /** After any other error of Balsa, the client should retry with the same key, on any host. */
-const STATUSES: Partial<Record<ErrorCode, number>> = { INVALID: 400, GROUP_UNKNOWN: 404, GROUP_EXISTS: 409 }
+const STATUSES: Partial<Record<ErrorCode, number>> = { INVALID: 400, GROUP_UNKNOWN: 404 }
 
 function statusOf(error: Error & { readonly status?: number }): number {
   if (error instanceof BalsaError) return STATUSES[error.code] ?? 503

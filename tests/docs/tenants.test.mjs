@@ -47,3 +47,14 @@ test("replicate.md's reservation is released unless it is confirmed", async () =
   await host.advance(600_000)
   assert.deepEqual(await shop.queries.reserved(), ['kept'])
 })
+
+test("replicate.md's query is called and subscribed to, and its request takes effect once", async (t) => {
+  const { directory } = await appDirectory(t)
+  const [definition, ...calls] = codeOf('docs/replicate.md#named-queries', 'js').split('\n')
+  const shop = codeOf('docs/replicate.md#writing-commands', 'js').replace('dataDir,', 'dataDir, queries,')
+  const buy = codeOf('docs/replicate.md#request-ids', 'js')
+  const code = [`import { replicate } from 'balsa'`, definition, shop.slice(0, shop.indexOf('console.log')), buy, buy]
+  const send = 'const send = (left) => { console.log(left); void shop.close() }'
+  const scope = { dataDir: directory, request: { headers: { 'idempotency-key': 'order-1' } }, signal: t.signal }
+  assert.deepEqual((await evaluate([...code, send, ...calls, 'await shop.closed'].join('\n'), scope)).logged, [0])
+})

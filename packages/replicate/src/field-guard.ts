@@ -12,7 +12,7 @@ import { applyChanges, type Changes, operationsOf } from './state/changes.js'
 import type { Draft } from './state/draft.js'
 import { DIRECT, type Editor } from './state/editor.js'
 import type { Observer } from './state/views.js'
-import type { TimerChange } from './timers/timer-table.js'
+import { type TimerChange, timerSetBy } from './timers/timer-table.js'
 
 /** A field that needs a migration, with the object of the state that has or lacks it. */
 export interface UnfitField {
@@ -106,7 +106,10 @@ export class FieldGuard {
   }
 }
 
-const describeTimer = ([key, timer]: TimerChange): unknown => [key, timer && decodeCall(timer)]
+function describeTimer(change: TimerChange): unknown {
+  const timer = timerSetBy(change)
+  return [change[0], timer && decodeCall(timer)]
+}
 
 /**
  * Whether a command has relied on missing fields. It has not if it created them without a flawed value. Otherwise it runs again with their

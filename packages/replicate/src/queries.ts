@@ -99,8 +99,8 @@ export class QueryServer {
   }
 
   /**
-   * Returns the first answer with another value, or null at `untilMs`. It is at least as new as the call. Only a change of the state counts,
-   * because a query that reads the clock has another value each time.
+   * Returns the first answer with another value, or null at `untilMs`. It is at least as new as the call. Only a change of the state
+   * counts, because a query that reads the clock has another value each time.
    */
   async nextAnswer(reading: Uint8Array, seen: Seen, limit: { readonly untilMs: number }, isLimited = false): Promise<Answer | null> {
     const isSeen = ({ result, version }: Answer): boolean =>

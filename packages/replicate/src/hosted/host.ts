@@ -41,4 +41,7 @@ async function open(options: AnyProgramOptions | HostOptions): Promise<unknown> 
 export type Host<Result = unknown, Query = unknown, Answer = unknown> = MachineHost<Result, Query, Answer>
 
 /** Opens hosts, which run many groups each. */
-export const Host: { open: typeof open } = { open }
+export const Host: {
+  /** Starts a host, with a program for each tenant or a state machine for each group. */
+  open: typeof open
+} = { open }

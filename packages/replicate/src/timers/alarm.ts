@@ -3,7 +3,8 @@
  * to run the timers.
  *
  * A timer's command may end its process, and would then end each later leader's. So a new leader that finds timers overdue records that it
- * suspects the first one, and runs them one at a time. If that leader ends too, the next one finds the culprit first, and postpones it.
+ * suspects the first one, and runs them one at a time. If that leader ends too, the next one finds the culprit first. The third to
+ * suspect it postpones it.
  *
  *   peer call  `TimerOrder`
  *   response   `TimerOutcome`
@@ -33,7 +34,7 @@ export class Alarm {
   /** The time that `#timer` waits for. */
   #dueMs = Infinity
   #isStarted = false
-  /** The Unix time of this member's last change of role, and the steps that it has since taken for timers that were due before. */
+  /** The Unix time of this member's last change of role, and the number of its batches of timers since. */
   #takeover = { atMs: 0, steps: 0 }
 
   constructor(context: MemberContext, executor: Executor, migrator: Migrator) {
@@ -96,18 +97,20 @@ export class Alarm {
     if (this.nextDueMs > nowMs) return 0
     while (this.nextDueMs <= nowMs) {
       nowMs = this.#context.wallMs()
-      const order = { nowMs, step: this.#nextStep() }
+      const takeover = this.#takeover
+      const order = { nowMs, step: this.#nextStep }
       const outcome = await (this.#migrator.lacking === undefined ? this.#executor.runTimers(order) : this.#runElsewhere(order))
-      if (outcome !== 'ran') return PAUSES_MS[outcome]
+      if (outcome === 'ran') takeover.steps++
+      else if (outcome !== 'outdated') return PAUSES_MS[outcome]
     }
     return SPACING_MS
   }
 
   /** Only the timers of the former leader's last batch can have ended it. */
-  #nextStep(): TimerOrder['step'] {
+  get #nextStep(): TimerOrder['step'] {
     const takeover = this.#takeover
     if (this.nextDueMs >= takeover.atMs || takeover.steps > MAX_TIMERS) return 'batch'
-    return takeover.steps++ === 0 ? 'suspect' : 'first'
+    return takeover.steps === 0 ? 'suspect' : 'first'
   }
 
   async #runHere(order: TimerOrder): Promise<TimerOutcome> {

@@ -18,16 +18,19 @@ export interface TimerOrder {
   readonly step: 'batch' | 'first' | 'suspect'
 }
 
-/** `refused`: this member may not run timers, or the log has refused the batch. */
-export type TimerOutcome = 'ran' | 'interrupted' | 'refused'
+/** `refused`: this member may not run timers, or the log has refused the batch. `outdated`: another batch came first. */
+export type TimerOutcome = 'ran' | 'outdated' | 'interrupted' | 'refused'
 
 export const MAX_TIMERS = 256
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 300_000
+const MAX_SUSPICIONS = 2
 const MAX_MESSAGE_LENGTH = 1000
+const INTERRUPTED = `the command was interrupted after ${SUSPECT_LIMIT_MS} ms`
 
+const withSuspicions = (queued: QueuedTimer, suspicions: number): QueuedTimer => ({ ...queued, timer: { ...queued.timer, suspicions } })
 /** A timer that has failed in another way has not ended its process. */
-const cleared = ({ timer: { isSuspected: _, ...timer }, ...queued }: QueuedTimer): QueuedTimer => ({ ...queued, timer })
+const cleared = (queued: QueuedTimer): QueuedTimer => withSuspicions(queued, 0)
 
 export class TimerRun {
   readonly #context: MemberContext
@@ -35,6 +38,7 @@ export class TimerRun {
   readonly #step: TimerOrder['step']
   readonly #due: readonly QueuedTimer[]
   #failed: (readonly [key: string, timer: StoredTimer])[] = []
+  /** The timer that has begun last. */
   #current: QueuedTimer | undefined
 
   constructor(context: MemberContext, { nowMs, step }: TimerOrder) {
@@ -48,28 +52,24 @@ export class TimerRun {
     return this.#due.length === 0
   }
 
+  /** After an interruption, call it again with a new batch. That has the earlier timers, and ends with the interrupted one's failure. */
   writeRecords(batch: Batch): void {
+    const interrupted = this.#current
+    this.#failed = []
     /** The keys that an earlier timer of this batch has set or cancelled. */
     const changed = new Set<string>()
     for (const queued of this.#due) {
       if (this.#step === 'suspect') return this.#writeSuspicion(batch, queued)
       if (changed.has(queued.key)) continue
+      if (queued === interrupted) return void this.#writeFailure(batch, cleared(queued), INTERRUPTED)
       this.#current = queued
       const { result, changes } = batch.run(queued.timer)
-      this.#current = undefined
       for (const [key] of changes.timers ?? []) changed.add(key)
       const hasRoom = result.ok
         ? batch.write({ changes: { ...changes, timers: [[queued.key, null], ...(changes.timers ?? [])] } })
         : this.#writeFailure(batch, cleared(queued), messageOf(errorOf(result)))
       if (!hasRoom) return
     }
-  }
-
-  /** Call it with a new batch if `writeRecords` was interrupted. The timers before the interrupted one run again. */
-  writeInterruption(batch: Batch): void {
-    this.#failed = []
-    if (this.#current !== undefined)
-      this.#writeFailure(batch, cleared(this.#current), `the command was interrupted after ${SUSPECT_LIMIT_MS} ms`)
   }
 
   /** Call it once the batch has taken effect. */
@@ -81,11 +81,12 @@ export class TimerRun {
     }
   }
 
-  /** The first suspicion is only recorded, because most leaders end for other reasons. */
+  /** Most leaders end for other reasons, so the first suspicions are only recorded. A timer that is postponed gets another run. */
   #writeSuspicion(batch: Batch, queued: QueuedTimer): void {
-    const { key, timer } = queued
-    if (timer.isSuspected === true) this.#writeFailure(batch, queued, 'the command may have ended the processes that ran it', MAX_RETRY_MS)
-    else batch.write({ changes: { ...NO_CHANGES, timers: [[key, { ...timer, isSuspected: true }]] } })
+    const { suspicions = 0 } = queued.timer
+    const postponed = withSuspicions(queued, MAX_SUSPICIONS - 1)
+    if (suspicions < MAX_SUSPICIONS) batch.write({ changes: { ...NO_CHANGES, timers: [[queued.key, suspicions + 1]] } })
+    else this.#writeFailure(batch, postponed, 'the command may have ended the processes that ran it', MAX_RETRY_MS)
   }
 
   #writeFailure(batch: Batch, { key, timer }: QueuedTimer, message: string, leastMs = FIRST_RETRY_MS): boolean {

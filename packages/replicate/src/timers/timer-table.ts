@@ -6,18 +6,21 @@ export interface StoredTimer {
   readonly atMs: number
   /** The encoded `CallEntry` to run. */
   readonly command: Uint8Array
-  /** Set once a new leader has found it overdue and first in line. It may have ended the former leader's process. */
-  readonly isSuspected?: true
+  /** How many new leaders have found it overdue and first in line. It may have ended the former leaders' processes. */
+  readonly suspicions?: number
   /** Present once the command has failed. */
   readonly failure?: { readonly attempts: number; readonly retryAtMs: number; readonly message: string }
 }
 
-/** Sets or replaces the timer with this key, or removes it. */
-export type TimerChange = readonly [key: string, timer: StoredTimer | null]
+/** Sets or replaces the timer with this key, or removes it. A number sets only its `suspicions`, and it keeps its place. */
+export type TimerChange = readonly [key: string, timer: StoredTimer | null | number]
+
+/** The timer that a change sets, if it sets one. */
+export const timerSetBy = ([, timer]: TimerChange): StoredTimer | null => (typeof timer === 'number' ? null : timer)
 
 export interface QueuedTimer {
   readonly key: string
-  readonly timer: StoredTimer
+  timer: StoredTimer
   readonly dueMs: number
   /** Orders the timers that are due at the same time, as they were set. */
   readonly order: number
@@ -51,6 +54,10 @@ export class TimerTable {
   apply(changes: readonly TimerChange[]): void {
     this.#beforeChange(this.stored)
     for (const [key, timer] of changes) {
+      if (typeof timer === 'number') {
+        this.stored.set(key, { ...(this.stored.get(key) as StoredTimer), suspicions: timer })
+        continue
+      }
       this.stored.delete(key)
       if (timer === null) continue
       this.stored.set(key, timer)
@@ -77,7 +84,9 @@ export class TimerTable {
 
   #first(): QueuedTimer | undefined {
     for (let first = this.#queue.peek(); first !== undefined; first = this.#queue.peek()) {
-      if (this.stored.get(first.key) === first.timer) return first
+      const timer = this.stored.get(first.key)
+      // Only a change of `suspicions` keeps the same array.
+      if (timer?.command === first.timer.command) return Object.assign(first, { timer })
       this.#queue.pop()
     }
     return undefined

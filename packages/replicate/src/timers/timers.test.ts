@@ -151,7 +151,7 @@ it('postpones a timer that ends every process that runs it, and runs the others'
     for (const member of processes.frozen.splice(0)) await restart(member)
   }
   const [state] = await states()
-  expect(exits).toBeOneOf([2, 3])
+  expect(exits).toBeOneOf([3, 4])
   expect(state?.lapsed.map(([seat]) => seat)).toEqual(['before', 'after'])
   expect(simulation.errors.join()).toMatch(/"key":"exit".*may have ended the processes/)
 })
@@ -165,4 +165,16 @@ it('runs the other timers while one keeps setting itself for a time in the past'
   await cluster.commands.again()
   await cluster.advance(1000)
   expect(await cluster.queries.held()).toEqual([])
+})
+
+it('keeps the order of timers that have one time, and fails none, when they are overdue after a restart', async () => {
+  const plan = (): void => ['first', 'second', 'third'].forEach((seat) => timers.set(seat, timers.now() + 500, seats.commands.lapse, seat))
+  const cluster = await testCluster({ ...seats, commands: { ...seats.commands, plan }, size: 1 })
+  await cluster.commands.plan()
+  cluster.crash(1)
+  await cluster.advance(1000)
+  cluster.restart(1)
+  await cluster.advance(1000)
+  const lapsed = (await cluster.queries.lapsed()).map(([seat]) => seat)
+  expect({ lapsed, warnings: cluster.warnings }).toEqual({ lapsed: ['first', 'second', 'third'], warnings: [] })
 })
