@@ -210,6 +210,15 @@ function campaignEarly(state: CoreState): void {
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, state.nowMs + state.random.next() * heartbeatIntervalMs)
 }
 
+/**
+ * Ends this member's pre-vote after it has granted one to a member that is preferred as the leader. On busy hosts the two requests often
+ * cross. Both members would then become candidates, split the vote, and wait for an election timeout.
+ */
+function yieldToPreferred(state: CoreState, other: MemberId): void {
+  if (state.role !== 'preCandidate' || state.preferredLeaders.find((id) => id === other || id === state.id) !== other) return
+  becomeFollower(state, state.term, null, `yields to ${other}`)
+}
+
 /** Handles a vote request for this member's current term, or a pre-vote request for a later term. */
 export function handleRequestVote(state: CoreState, message: RequestVote): void {
   const mayVote = message.preVote
@@ -225,6 +234,7 @@ export function handleRequestVote(state: CoreState, message: RequestVote): void 
   }
   if (message.preVote) {
     state.send({ type: 'requestVoteResponse', from: state.id, to: message.from, term: message.term, preVote: true, granted: true })
+    yieldToPreferred(state, message.from)
     return
   }
   if (state.votedFor === null) state.setTerm(state.term, message.from)

@@ -38,6 +38,20 @@ describe('a lost connection to the leader', () => {
     expect(cluster.core(next).role).toBe('leader')
   })
 
+  it.each([2, 3])('member %i wins the next term if it is preferred, and the two pre-votes cross', (next) => {
+    const cluster = new TestCluster(3)
+    cluster.elect(1)
+    for (const id of [1, 2, 3]) cluster.core(id).preferLeaders([1, next, 5 - next].map(asMemberId))
+    cluster.advance(50)
+    cluster.settle()
+    cluster.crash(1)
+    for (const id of [2, 3]) cluster.step(id, lost(1))
+    cluster.advance(100)
+    expect([2, 3].map((id) => cluster.core(id).role)).toEqual(['preCandidate', 'preCandidate'])
+    cluster.settle()
+    expect({ role: cluster.core(next).role, term: cluster.core(next).term }).toEqual({ role: 'leader', term: 2 })
+  })
+
   it('the leader and term stay the same if only one follower loses the connection', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
