@@ -212,10 +212,13 @@ function campaignEarly(state: CoreState): void {
 
 /**
  * Ends this member's pre-vote after it has granted one to a member that is preferred as the leader. On busy hosts the two requests often
- * cross. Both members would then become candidates, split the vote, and wait for an election timeout.
+ * cross. Both members would then become candidates, split the vote, and wait for an election timeout. If the other cannot win,
+ * this member tries again after that timeout.
  */
 function yieldToPreferred(state: CoreState, other: MemberId): void {
   if (state.role !== 'preCandidate' || state.preferredLeaders.find((id) => id === other || id === state.id) !== other) return
+  // A follower ignores the responses, so this pre-vote must not count as unanswered.
+  state.voteRetry.unansweredCampaigns = 0
   becomeFollower(state, state.term, null, `yields to ${other}`)
 }
 
