@@ -122,7 +122,7 @@ test('runs the replicate examples of replicate.md and the README', async (t) => 
   const { place } = await library(t)
   const end = 'export const { n } = await counter.read((state) => state)\nawait counter.close()'
   assert.equal((await evaluate(codeOf('docs/replicate.md', 'ts') + end, place())).n, 2)
-  assert.deepEqual((await evaluate(codeOf('README.md', 'ts').replace("'./data/counter'", 'dataDir'), place())).logged, ['n is', 2])
+  assert.deepEqual((await evaluate(codeOf('README.md', 'ts', 0).replace("'./data/counter'", 'dataDir'), place())).logged, ['n is', 2])
 })
 
 /** Creates the variables and servers that an example assumes. @param {string} code @param {Awaited<ReturnType<typeof library>>} given */

@@ -12,11 +12,6 @@ const OPTIONS: OptionKinds<AnyProgramOptions> = { ...SHARED, ...DEFINITION_OPTIO
 /**
  * Starts a host that runs a program once for each tenant, and begins to open the tenants that it had. Resolves when it runs, or with `join`
  * has joined.
- * @example
- * const commands = { add: (state: { n: number }, by: number) => (state.n += by) }
- * const host = await Host.open({ id, hosts, dataDir, replicas: 3, version: 1, initial: { n: 0 }, commands })
- * await host.create('acme')
- * await host.tenant('acme').commands.add(2)
  * @throws As `replicate`.
  */
 function open<State extends object, Defined extends Commands<State>, Named = unknown>(

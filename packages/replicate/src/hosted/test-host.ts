@@ -31,9 +31,9 @@ export interface TestHost<Defined, Named = unknown> extends AsyncDisposable {
 /**
  * Opens a host for a unit test. It runs the production code in memory, with one member for each tenant, and uses no files or ports.
  * @example
- * await using host = await testHost({ initial, commands, queries })
+ * await using host = await testHost({ initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
  * await host.create('acme')
- * await host.tenant('acme').commands.hold('A1')
+ * await host.tenant('acme').commands.add(2)
  * await host.advance(600_000)
  * @throws CONFIG for invalid options.
  */
