@@ -70,8 +70,8 @@ function report(isGood: boolean, text: string) {
 
 /** A change of the core can push steps beyond the bounds, and so shrink a search unnoticed. */
 function documentedStates(name: string) {
-  const manual = readFileSync(new URL('../docs/simulation.md', import.meta.url), 'utf8')
-  return new RegExp(`^\\| \`${name}\` .* \\| ([\\d,]+) \\|`, 'm').exec(manual)?.[1]
+  const table = readFileSync(new URL('../tests/explore/README.md', import.meta.url), 'utf8')
+  return new RegExp(`^\\| \`${name}\` .* \\| ([\\d,]+) \\|`, 'm').exec(table)?.[1]
 }
 
 function explore({ name, start, bounds, mutants }: Scenario) {
@@ -87,7 +87,7 @@ function explore({ name, start, bounds, mutants }: Scenario) {
   } else if (flags.mutant === undefined && states !== documentedStates(name)) {
     report(
       false,
-      `${name}: holds in ${states} states, but docs/simulation.md gives ${documentedStates(name)}. If that is intended, update it.`,
+      `${name}: holds in ${states} states, but tests/explore/README.md gives ${documentedStates(name)}. If that is intended, update it.`,
     )
   } else {
     report(true, `${name}: holds in all ${states} states (${seconds(performance.now() - startMs)})`)

@@ -1,4 +1,4 @@
-/** States a scenario's bounds in words, for the table in docs/simulation.md. */
+/** States a scenario's bounds in words, for the table in README.md. */
 import { type Bounds, PLAIN, LONG_PAUSE_MS } from './bounds.js'
 
 const counted = (count: number, one: string, several = `${one}s`): string[] => {

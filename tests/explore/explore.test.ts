@@ -103,7 +103,7 @@ describe('the table of fields', () => {
 
 describe('the manual', () => {
   it.each(SCENARIOS)('gives the bounds and mutants of $name', ({ name, start, bounds, mutants }) => {
-    const rows = read('docs/simulation.md').replaceAll(/\| [\d,]+ \|/g, '| STATES |')
+    const rows = read('tests/explore/README.md').replaceAll(/\| [\d,]+ \|/g, '| STATES |')
     expect(rows).toContain(`| \`${name}\` | ${start} | ${describeBounds(bounds)} | STATES | ${mutants.join(', ')} |`)
   })
 

@@ -11,7 +11,7 @@ export interface AbortSignalLike {
 }
 
 /**
- * The callbacks that wait for one signal. Any number of calls may share a signal, but Node.js warns of a leak above ten listeners, so each
+ * The callbacks that wait for one signal. Thousands of calls may share a signal, and `addEventListener` walks all of its listeners, so each
  * signal gets a single listener. It is removed with the last callback, because a signal with listeners is not garbage-collected.
  */
 interface Listened {

@@ -3,7 +3,7 @@ import type { CoreOptions } from '@balsa/raft'
 /**
  * Settings for the course's Raft suites. The course allows at most ten heartbeats per second, expects a new leader within five seconds,
  * counts every RPC and loses some. So heartbeats are less frequent than by default, lost requests are retried, and appends are batched. See
- * "Course suites" in docs/simulation.md.
+ * "The course suites" in this package's README.
  */
 export const RAFT_PROFILE: Partial<CoreOptions> = {
   heartbeatIntervalMs: 200,
