@@ -96,6 +96,7 @@ export class TreeEditor {
 
   /** Creates or resizes the cell of the key that `seek` was given, preserving its leading bytes. The caller fills the cell. */
   resize(cellBytes: number): void {
+    if (this.position.isFound && cellBytes === this.cellEnd - this.cellStart) return
     const version = this.#version
     if (version.roots[this.#table] === null) this.#plant()
     const { leaf, position } = this
