@@ -25,7 +25,8 @@ export async function untilSwept(settings: Settings, compact: () => Promise<void
 
 async function until({ machine, clock }: Settings, isDone: () => boolean): Promise<boolean> {
   for (let progress = { index: machine.appliedIndex, atMs: clock.now() }; !isDone();) {
-    if (machine.appliedIndex !== progress.index) progress = { index: machine.appliedIndex, atMs: clock.now() }
+    const isWorking = machine.appliedIndex !== progress.index || machine.isInLongCommand
+    if (isWorking) progress = { index: machine.appliedIndex, atMs: clock.now() }
     if (clock.now() - progress.atMs > STALLED_MS) return false
     await new Promise<void>((resolve) => void clock.setTimer(POLL_MS, resolve))
   }
