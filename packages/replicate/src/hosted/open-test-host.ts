@@ -26,10 +26,11 @@ function testClock({ now = Date.now() }: Options): TestClock {
 
 /** Stops at each timer, so that its command sees its own time. */
 async function passTime(clock: TestClock, { groups }: MemoryHost, ms: number): Promise<void> {
-  const instances = (): Instance[] =>
-    Array.from(groups.opened(), ([, member]) => (member[SERVICE] as TenantService).instance).filter(
-      ({ alarm }) => alarm.nextDueMs < Infinity,
-    )
+  const all = (): Instance[] => Array.from(groups.opened(), ([, member]) => (member[SERVICE] as TenantService).instance)
+  const instances = (): Instance[] => all().filter(({ alarm }) => alarm.nextDueMs < Infinity)
+  // A new tenant starts in real time, and a skip would overtake the calls that wait for it. One that is deleted meanwhile has none.
+  const starting = all().filter(({ isReady }) => !isReady)
+  await Promise.allSettled(starting.map((instance) => instance.catchUp({})))
   const endMs = clock.wallMs() + ms
   for (;;) {
     await SkippingClock.idle(clock)

@@ -26,6 +26,12 @@ it('runs each timer once, at its time and never before', async () => {
   expect({ timers: await acme.timers(), warnings: host.warnings }).toEqual({ timers: [], warnings: [] })
 })
 
+it('runs the pending calls of a new tenant before a test host skips ahead', async () => {
+  const { host, acme } = await tenantWith({})
+  await Promise.all([acme.commands.hold('A1', 'ann'), host.advance(10 * HOLD_MS)])
+  expect(await acme.queries.lapsed()).toEqual([['A1', HOLD_MS]])
+})
+
 it('replaces and cancels a timer by its key, and drops the changes of a command that throws', async () => {
   const { host, acme } = await tenantWith({})
   await Promise.all(['replaced', 'cancelled', 'kept'].map((seat) => acme.commands.hold(seat, 'ann')))
