@@ -34,7 +34,7 @@ async function passTime(clock: TestClock, { groups }: MemoryHost, ms: number): P
   const endMs = clock.wallMs() + ms
   for (;;) {
     await SkippingClock.idle(clock)
-    const dueMs = instances().reduce((first, { alarm }) => Math.min(first, alarm.nextDueMs), Infinity)
+    const dueMs = Math.ceil(instances().reduce((first, { alarm }) => Math.min(first, alarm.nextDueMs), Infinity))
     clock.skip(Math.max(0, Math.min(dueMs, endMs) - clock.wallMs()))
     if (dueMs > endMs) return SkippingClock.idle(clock)
     await Promise.all(instances().map(({ alarm }) => alarm.ring()))

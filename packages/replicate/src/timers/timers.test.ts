@@ -32,6 +32,22 @@ it('runs the pending calls of a new tenant before a test host skips ahead', asyn
   expect(await acme.queries.lapsed()).toEqual([['A1', HOLD_MS]])
 })
 
+it('gives the commands of a test cluster whole milliseconds, as Date.now() does', async () => {
+  const cluster = await testCluster(seats)
+  const dueMs = await cluster.commands.hold('A1', 'ann', 1000)
+  await cluster.advance(2000)
+  const lapsedMs = (await cluster.queries.lapsed())[0]?.[1] ?? Number.NaN
+  expect({ dueMs, lapsedMs }).toEqual({ dueMs: Math.floor(dueMs), lapsedMs: Math.floor(lapsedMs) })
+  expect(lapsedMs).toBeGreaterThanOrEqual(dueMs)
+})
+
+it('runs a timer whose time has a fraction in the next whole millisecond', async () => {
+  const { host, acme } = await tenantWith({})
+  await acme.commands.hold('A1', 'ann', 10.5)
+  await host.advance(20)
+  expect(await acme.queries.lapsed()).toEqual([['A1', 11]])
+})
+
 it('replaces and cancels a timer by its key, and drops the changes of a command that throws', async () => {
   const { host, acme } = await tenantWith({})
   await Promise.all(['replaced', 'cancelled', 'kept'].map((seat) => acme.commands.hold(seat, 'ann')))
