@@ -3,7 +3,7 @@ import type { Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
 import { type Callback, settle } from './adapter-store.js'
 import { followRequests, holdResponse, holdResponses } from './held-responses.js'
-import { expiryOf, hasOriginalMaxAge, lifetimeOf, type StoredSession } from './session-json.js'
+import { expiryOf, isPastItsDate, lifetimeOf, type StoredSession } from './session-json.js'
 import { type Save, SESSION_OPTIONS, Sessions, type SessionStoreOptions } from './sessions.js'
 
 export type { StoredSession } from './session-json.js'
@@ -64,10 +64,11 @@ export class FastifySessionStore {
     if (request !== undefined) this.#readIds.getOrInsert(request, id)
     const reading = this.#sessions.get<Session & StoredSession>(id).then((read) => {
       // The key outlasts the session's date, for slow requests.
-      if (read === null || (hasOriginalMaxAge(read) && (expiryOf(read) ?? Infinity) <= Date.now())) return null
+      if (read === null || isPastItsDate(read)) return null
       if (callback === undefined) return read
       const link = Object.defineProperty({}, 'toJSON', { value: () => undefined })
-      this.#sessions.setOrigin(link, { ...this.#sessions.originOf(read), date: undefined, datedMs: Date.now() })
+      const [datedMs, lifetimeMs] = [Date.now(), lifetimeOf(read, Infinity)]
+      this.#sessions.setOrigin(link, { ...this.#sessions.originOf(read), date: undefined, datedMs, firstExpiryMs: datedMs + lifetimeMs })
       return Object.assign(read, { __balsa: link })
     })
     return settle(reading, callback)

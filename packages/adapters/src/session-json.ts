@@ -28,6 +28,10 @@ export function lifetimeOf(session: StoredSession, defaultTtlMs: number): number
 /** Such a cookie gets a new date in each request. Early versions of @fastify/session can send the stored one to the browser. */
 export const hasOriginalMaxAge = (session: StoredSession): boolean => Boolean(cookieOf(session).originalMaxAge)
 
+/** Whether a stored session of Fastify has ended, although its key may still exist. */
+export const isPastItsDate = (session: StoredSession): boolean =>
+  hasOriginalMaxAge(session) && (expiryOf(session) ?? Infinity) <= Date.now()
+
 export function withExpiry(json: string, expiryMs: number | null): string {
   const session = parseSession(json)
   const expires = expiryMs === null ? null : new Date(expiryMs)

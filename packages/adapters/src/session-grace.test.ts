@@ -1,0 +1,52 @@
+/** A Fastify session whose date has passed, while its key stays for slow requests. */
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { FastifySessionStore } from './fastify-session.js'
+import { call, MINUTE_MS, siteOf, type TestSession } from './sessions.test-support.js'
+
+const touch = (session: TestSession) => (session as unknown as { touch(): void }).touch()
+
+describe.each(['compareAndSet', 'set'])('a Fastify session object that is touched, and saved with %s', (method) => {
+  /** Keeps a session, as a WebSocket's handler does: that of the login, or of a request 40 seconds later. */
+  async function kept(from: 'login' | 'read', rolling = true) {
+    const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling })
+    // Before 11.2, the plugin calls only `set`.
+    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done: () => void) {
+      return this.set(id, session, done)
+    }
+    const spy = method === 'set' ? vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(asSet) : null
+    onTestFinished(() => spy?.mockRestore())
+    let session!: TestSession
+    await site.visit((found) => (session = Object.assign(found, { user: 'ann' })))
+    if (from === 'read') await site.wait(40_000).then(() => site.visit((found) => (session = found)))
+    const saveAfter = async (waitMs: number, change: object = {}) => {
+      await site.wait(waitMs)
+      touch(Object.assign(session, change))
+      return ((await call(session, 'save')) as { code: string } | undefined)?.code
+    }
+    return { site, saveAfter }
+  }
+  const [renewalError, changeError] = method === 'set' ? [undefined, 'KEY_NOT_FOUND'] : ['ENOENT', 'ENOENT']
+
+  it.each(['login', 'read'] as const)('does not renew a session that has expired one maxAge after its %s', async (from) => {
+    const { site, saveAfter } = await kept(from)
+    const [first, second] = [await saveAfter(70_000), await saveAfter(1000)]
+    expect({ first, second, next: await site.visit() }).toEqual({ first: renewalError, second: renewalError, next: 'nobody' })
+  })
+
+  it.each(['login', 'read'] as const)('does not change a session that has expired one maxAge after its %s', async (from) => {
+    const { site, saveAfter } = await kept(from)
+    const [first, second] = [await saveAfter(70_000, { user: 'bob' }), await saveAfter(1000)]
+    expect({ first, second, next: await site.visit() }).toEqual({ first: changeError, second: changeError, next: 'nobody' })
+  })
+
+  it('keeps the session for as long as its saves come in time', async () => {
+    const { site, saveAfter } = await kept('read')
+    const errors = [await saveAfter(50_000), await saveAfter(50_000), await saveAfter(50_000, { user: 'bob' }), await saveAfter(50_000)]
+    expect({ errors: errors.filter(Boolean), next: await site.visit() }).toEqual({ errors: [], next: 'bob' })
+  })
+
+  it('saves a session whose date has passed within one maxAge of its read', async () => {
+    const { site, saveAfter } = await kept('read', false)
+    expect({ error: await saveAfter(40_000, { user: 'bob' }), next: await site.visit() }).toEqual({ error: undefined, next: 'bob' })
+  })
+})
