@@ -7,7 +7,7 @@ import { type Callback, settle } from './adapter-store.js'
 import { deleteRange } from './delete-range.js'
 import { holdResponse, holdResponses } from './held-responses.js'
 import { expiryOf } from './session-json.js'
-import { SESSION_OPTIONS, Sessions, type SessionStoreOptions, TOMBSTONES } from './sessions.js'
+import { SESSION_OPTIONS, Sessions, type SessionStoreOptions, TOMBSTONES, tombstoneTtlOf } from './sessions.js'
 
 export type { SessionStoreOptions } from './sessions.js'
 
@@ -105,13 +105,14 @@ export class ExpressSessionStore extends Store {
 
   /** Destroys all sessions. */
   override clear(callback?: Callback): Promise<void> {
-    const { calls, prefix } = this.#sessions
+    const { calls, prefix, rules } = this.#sessions
     // Other calls and responses wait only for the deletes. The slower tombstones follow.
     const deleting = calls.alone(async (keys) => {
-      const ids = keys.namespace(prefix)
-      const { revision } = await ids.range(this.#allIds, { countOnly: true })
-      await deleteRange(ids, '', this.#allIds.to)
-      const recording = this.#sessions.recordCleared(keys, ids.entries(this.#allIds, { revision }))
+      // The history cannot tell what was deleted, because the deletes themselves can exceed its size limit.
+      const ttlsMs = new Map<string, number>()
+      const onListed = (entry: KeyValue): void => void ttlsMs.set(entry.keyText(), tombstoneTtlOf(entry, rules.ttlMs))
+      await deleteRange(keys.namespace(prefix), '', this.#allIds.to, onListed)
+      const recording = this.#sessions.recordCleared(keys, ttlsMs)
       calls.finishBeforeClose(keys, recording)
       return { recording }
     })

@@ -145,6 +145,15 @@ describe('clear', () => {
     expect({ length: await sessions.length(), warnings }).toEqual({ length: 0, warnings: warned })
   })
 
+  it('records the logouts although the history is compacted after its first delete', async () => {
+    const { store, sessions } = await stored(1100)
+    const deletes = await store.startWatch({ prefix: 'sessions/' }, { only: 'deletes' })
+    const compacting = deletes.next().then(({ value }) => store.compact(value?.revision ?? 0).finally(() => deletes.close()))
+    await Promise.all([sessions.clear(), compacting])
+    const tombstones = (await store.range({ prefix: '~logouts/' }, { countOnly: true })).count
+    expect({ sessions: await sessions.length(), tombstones }).toEqual({ sessions: 0, tombstones: 1100 })
+  })
+
   it("deletes a wrapper's copy that is saved before its tombstone", async () => {
     const { sessions } = await stored(1)
     await Promise.all([sessions.clear(), sessions.set('id0', sessionOf()).catch(() => undefined)])
