@@ -148,8 +148,9 @@ export class Dispatcher implements Owner {
   #unserved(): BalsaError {
     const { lastError } = this.#choice
     const reason = lastError === null ? 'none has a leader, or none is connected' : lastError.message
+    const remedy = lastError?.code === 'FEATURE_UNAVAILABLE' ? lastError.hint : undefined
     return new BalsaError('DEADLINE', `the deadline passed, and no member of the group has served the call: ${reason}`, {
-      hint: "Check that a majority of the group's hosts are running and can reach each other.",
+      hint: remedy ?? "Check that a majority of the group's hosts are running and can reach each other.",
       ...(lastError !== null && { cause: lastError }),
     })
   }

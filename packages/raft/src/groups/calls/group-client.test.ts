@@ -314,6 +314,29 @@ describe('during a deploy', () => {
   })
 })
 
+describe('while the hosts are held at cluster version 8', () => {
+  async function startHeld() {
+    const hosts = new TestHosts('abcd')
+    await hosts.run(Promise.all(hosts.all.map((host) => host.start({ maxClusterVersion: 8 }))))
+    await hosts.run(hosts.host('a').groups.create('acme', { ...hosts.limit, hosts: ['a', 'b', 'c'] }))
+    return { hosts, clientOn: (name: string) => hosts.host(name).groups.client('acme') }
+  }
+
+  it("a host's own member serves its calls", async () => {
+    const { hosts, clientOn } = await startHeld()
+    for (const [at, name] of ['a', 'b', 'c'].entries()) await hosts.run(clientOn(name).propose(Uint8Array.of(at + 1), hosts.limit))
+    expect(await hosts.run(clientOn('b').read(null, hosts.limit))).toEqual([1, 2, 3])
+  })
+
+  it('a host without a member is told what it needs', async () => {
+    const { hosts, clientOn } = await startHeld()
+    await expect(hosts.run(clientOn('d').read(null, hosts.limit))).rejects.toMatchObject({
+      code: 'DEADLINE',
+      hint: expect.stringContaining('maxClusterVersion'),
+    })
+  })
+})
+
 it('refuses bad input at once', async () => {
   const { hosts, clientOn } = await start()
   const client = clientOn('d')

@@ -33,6 +33,11 @@ const MAX_PAUSE_MS = 250
 const RECONSIDER_MS = 1000
 const DOWN_AFTER_MS = 1000
 
+const heldBack = (host: string, version: number): BalsaError =>
+  new BalsaError('FEATURE_UNAVAILABLE', `${host} is at cluster version ${version}, which serves no calls of other hosts`, {
+    hint: 'Call a host that has a working member of the group, or upgrade every host, without a lower maxClusterVersion.',
+  })
+
 export class MemberChoice {
   /** Why the last member that was tried did not serve. */
   lastError: BalsaError | null = null
@@ -108,13 +113,14 @@ export class MemberChoice {
   }
 
   #reachable(): Target[] {
-    const { link } = this.#ports
+    const { link, name } = this.#ports
     return this.#rules.members().flatMap(({ id: member, host: hostName, incarnation }) => {
       const host = link.hostNamed(hostName)
       const version = host === undefined ? null : link.versionOf(host)
       if (host === undefined || version === null || incarnation === 0) return []
-      if (hasRule(version, 'groupCalls')) return { member, host, hostName }
-      this.lastError ??= new BalsaError('FEATURE_UNAVAILABLE', `${hostName} is at cluster version ${version}, which has no such calls`)
+      // The rule concerns messages between hosts, and a call to this host's own member sends none.
+      if (hostName === name || hasRule(version, 'groupCalls')) return { member, host, hostName }
+      this.lastError ??= heldBack(hostName, version)
       return []
     })
   }
