@@ -1,10 +1,11 @@
 import { copyFileSync, readdirSync, readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { saveBackup } from '../../../node/src/embedded/save-backup.js'
 import { machineBackupHeader } from '../../../node/src/replica/backup-format.js'
 import { backupName } from '../hosts/backup-name.js'
-import { callHost } from '../hosts/host-call.js'
+import { type Connection, callHost } from '../hosts/host-call.js'
 import { HostCluster } from '../hosts/host-cluster.js'
 import { HostDialer } from '../hosts/host-dialer.js'
 import { localHosts, SECRET } from '../hosts/local-hosts.test-support.js'
@@ -80,6 +81,22 @@ it('keeps the earlier file, and leaves no other, if a snapshot fails or its host
   expect(await on('a').closed).toBeNull()
 })
 
+const REPLACE_ACME = { type: 'restore', name: 'acme', replace: true, index: 1, timeMs: 0, timeoutMs: 30_000 } as const
+
+/** Connects to an insecure host as its operator. */
+async function connect(address = ''): Promise<Connection> {
+  const dialer = new HostDialer({
+    endpoints: [],
+    secure: false,
+    tls: {},
+    timeoutMs: 30_000,
+    login: null,
+    output: 'plain',
+    protocol: 'balsa',
+  })
+  return { ...(await dialer.dial(address)), silenceMs: 30_000 }
+}
+
 it('keeps the group, and no staged files, if an upload ends early', async () => {
   const { root, addresses, on, count } = await localHosts(['a'], { insecure: true })
   await on('a').create('acme')
@@ -91,19 +108,19 @@ it('keeps the group, and no staged files, if an upload ends early', async () => 
     await vi.waitFor(() => expect(folders()).toHaveLength(2), PATIENCE)
     throw new Error('the file cannot be read')
   }
-  const dialer = new HostDialer({
-    endpoints: [],
-    secure: false,
-    tls: {},
-    timeoutMs: 30_000,
-    login: null,
-    output: 'plain',
-    protocol: 'balsa',
-  })
-  const connection = { ...(await dialer.dial(addresses['a'] ?? '')), silenceMs: 30_000 }
-  const call = { type: 'restore', name: 'acme', replace: true, index: 1, timeMs: 0, timeoutMs: 30_000 } as const
-  await expect(callHost(connection, call, partial())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await expect(callHost(await connect(addresses['a']), REPLACE_ACME, partial())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   await vi.waitFor(() => expect(folders()).toEqual(before), PATIENCE)
+  expect(await count('acme')).toBe(2)
+})
+
+it('keeps the group if the operator leaves while the state machine reads the backup', async () => {
+  const { root, addresses, faults, on, count } = await localHosts(['a'], { insecure: true })
+  await on('a').create('acme')
+  await count('acme')
+  const connection = await connect(addresses['a'])
+  faults.onRestore = () => new Promise((resolve) => connection.socket.once('close', resolve).end())
+  await expect(callHost(connection, REPLACE_ACME, Readable.from([Buffer.from('7 ')]))).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await vi.waitFor(() => expect(readdirSync(join(root, 'a', 'groups'))).toHaveLength(1), PATIENCE)
   expect(await count('acme')).toBe(2)
 })
 

@@ -21,8 +21,8 @@ export interface Faults {
   beforeSnapshot?: () => Promise<void>
   /** Each snapshot yields this after its first chunk. */
   padding?: () => AsyncIterable<Uint8Array>
-  /** Called with the length of each restored state. */
-  onRestore?: (bytes: number) => void
+  /** Called with the length of each restored state, and awaited. */
+  onRestore?: (bytes: number) => unknown
 }
 
 class Counter {
@@ -50,7 +50,7 @@ class Counter {
   }
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const state = await buffer(chunks)
-    this.#faults.onRestore?.(state.length)
+    await this.#faults.onRestore?.(state.length)
     this.count = Number(state.toString('latin1', 0, state.indexOf(' ')))
   }
 }

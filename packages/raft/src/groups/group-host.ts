@@ -41,6 +41,8 @@ interface RestoreOptions extends Placement {
   readonly from?: string | undefined
   /** Whether a group of that name may be replaced. If not, the call throws GROUP_EXISTS. Default: true. */
   readonly replace?: boolean
+  /** Called last before the restore is recorded. If it throws, nothing changes. */
+  readonly confirm?: () => void
 }
 
 const MAX_NAME_LENGTH = 256
@@ -229,7 +231,7 @@ export class GroupHost<Opened extends OpenedMember> {
   }
 
   /** Replaces the group, or creates it, with a state. Nothing changes until a state machine on this host has read it. */
-  async restore(name: string, state: Backup, { hosts, from, replace = true, timeoutMs }: RestoreOptions): Promise<void> {
+  async restore(name: string, state: Backup, { hosts, from, replace = true, confirm, timeoutMs }: RestoreOptions): Promise<void> {
     requireName(name)
     const { clock, random, list, name: own } = this.#ports
     // Writing and reading the state may take any time, so the limit starts again afterwards.
@@ -257,6 +259,7 @@ export class GroupHost<Opened extends OpenedMember> {
       this.#requireOpen()
       if (failure !== null) throw rejectedBackup(name, failure)
       const type = replace ? 'restore' : await this.#commandForNewGroup(name, limit())
+      confirm?.()
       result = await this.#reconciler.record({ type, name, id, members, hostIds }, limit())
     } finally {
       this.#reconciler.staging.delete(staged.id)

@@ -95,5 +95,9 @@ export async function receiveRestore(
   if (!Number.isSafeInteger(index) || index < 1 || !Number.isFinite(timeMs) || timeMs < 0)
     throw new BalsaError('INVALID', "restore: the backup's index or time is out of range")
   const state = { index, timeMs, group, chunks: bodyOf(request, response) }
-  await groups.restore(name, state, { hosts, from, replace: replace === true, timeoutMs })
+  // A state machine may read for minutes. An operator who interrupts the command meanwhile expects the group to stay.
+  const confirm = (): void => {
+    if (!request.socket.writable) throw interrupted()
+  }
+  await groups.restore(name, state, { hosts, from, replace: replace === true, confirm, timeoutMs })
 }
