@@ -1,7 +1,7 @@
 /** Gives a host's client of a group the options of the Node.js API. */
 import { guardReplica } from '@balsa/host/internal'
 import { BalsaError, type ReadOptions } from '@balsa/raft'
-import type { GroupClient as PortableClient } from '@balsa/raft/internal'
+import { type Outcome, outcomeOf, type GroupClient as PortableClient } from '@balsa/raft/internal'
 import { checkOptions, type OptionKinds } from '@balsa/util/internal'
 import type { GroupCallOptions, GroupClient, GroupClientOptions } from './client-types.js'
 
@@ -26,11 +26,20 @@ function limitOf(call: string, { deadlineMs = DEFAULT_DEADLINE_MS, signal }: Gro
   return signal === undefined ? { untilMs } : { untilMs, signal }
 }
 
-export function clientCalls<Result, Query, Answer>(client: PortableClient): GroupClient<Result, Query, Answer> {
+/** `count` gets the outcome of each proposal. */
+export function clientCalls<Result, Query, Answer>(
+  client: PortableClient,
+  count: (outcome: Outcome) => void,
+): GroupClient<Result, Query, Answer> {
   const calls: GroupClient = {
     async propose(command, options = {}) {
       checkOptions('propose', options, CALL_OPTIONS)
-      return client.propose(command, limitOf('propose', options))
+      const proposed = client.propose(command, limitOf('propose', options))
+      proposed.then(
+        () => count('ok'),
+        (error: unknown) => count(outcomeOf(error)),
+      )
+      return proposed
     },
     async read(query, options = {}) {
       checkOptions('read', options, READ_OPTIONS)

@@ -38,6 +38,17 @@ async function hostsNamed(...names: string[]) {
 }
 
 describe("a host's metrics", () => {
+  it("count the outcomes of its clients' proposals, also for a group that is elsewhere", async () => {
+    const open = await hostsNamed('a', 'b')
+    const [a, b] = await Promise.all([open('a'), open('b')])
+    await b.create('far', { hosts: ['b'] })
+    await a.client('far').propose(Uint8Array.of(1), { deadlineMs: 60_000 })
+    await expect(a.client('nobody').propose(Uint8Array.of(1))).rejects.toMatchObject({ family: 'refused' })
+    const page = await a.metrics()
+    const countOf = (outcome: string) => sampleOf(page, 'balsa_proposals_total', { outcome })
+    expect({ ok: countOf('ok'), refused: countOf('refused') }).toEqual({ ok: 1, refused: 1 })
+  })
+
   it('count the groups by state, and name one that has failed to open', async () => {
     const open = await hostsNamed('a')
     const first = await open('a')

@@ -147,7 +147,10 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   addHost(name: string, address: string, options?: HostCallOptions): Promise<void>
   /** Removes a host, which then stops with REMOVED. Throws INVALID while a group has a member there. */
   removeHost(name: string, options?: HostCallOptions): Promise<void>
-  /** The metrics of all groups in the Prometheus text format, with the label `group`. The series of the list of groups have no label. */
+  /**
+   * The metrics of all groups in the Prometheus text format, with the label `group`. The series of the list of groups have no label, nor
+   * has the count of the proposals through `client`.
+   */
   metrics(): Promise<string>
   /** Hands over the leadership of each group, and closes everything. It logs and leaves a state machine that is still busy after 10 s. */
   close(): Promise<void>

@@ -159,6 +159,8 @@ interface HostParts<Result, Query, Answer> {
 function hostCalls<Result, Query, Answer>(parts: HostParts<Result, Query, Answer>): Host<Result, Query, Answer> {
   const { groups } = parts
   const { replica: list, membership } = parts.member
+  // Only the calling host knows a proposal's final outcome, and it may have no member of that group.
+  const countProposal = parts.member.takeOutcomeCounter()
   const close = async (): Promise<void> => {
     await parts.closeGroups()
     await list.close({ transferLeadership: true })
@@ -169,7 +171,7 @@ function hostCalls<Result, Query, Answer>(parts: HostParts<Result, Query, Answer
     on: (type, listener) => groups.on(type, listener),
     create: async (name, options = {}) => groups.create(name, { ...limitOf('create', options, { hosts: 'any' }), hosts: options.hosts }),
     group: async (name, options = {}) => groups.group(name, limitOf('group', options)),
-    client: (name, versions = {}) => clientCalls(groups.client(name, checkVersions(versions))),
+    client: (name, versions = {}) => clientCalls(groups.client(name, checkVersions(versions)), countProposal),
     list: async (options = {}) => groups.list({ ...limitOf('list', options, { stale: 'boolean' }), stale: options.stale === true }),
     report: async (options = {}) =>
       clusterReport({ ...parts, listReplica: list }, timeoutOf('report', options, { group: 'string' }), options.group),
