@@ -82,6 +82,7 @@ it('brings back every group that has a copy on any survivor, at its former size,
 
   const said = await recover('a', 'b')
   expect(said).toContain('Restore these groups with balsactl group restore: "gone".')
+  expect(said).toContain('Add the lost hosts, and then start them')
   expect(said).toContain(`balsactl host add c ${hosts['c']}`)
   await Promise.all(['a', 'b'].map(start))
   expect((await on('a').list()).map(({ name }) => name)).toEqual(['everywhere', 'majority', 'only-on-b'])

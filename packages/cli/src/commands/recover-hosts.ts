@@ -73,7 +73,7 @@ function done(plan: HostRecovery, clusterId: number): string {
   const steps = [
     'Put each directory back on its host, and start those hosts with their usual options.\n',
     calls &&
-      'Start the lost hosts with empty directories, and add them. Each group then copies itself there:\n' +
+      'Add the lost hosts, and then start them with empty directories. Each group then copies itself there:\n' +
         `${calls}     For a host that will not return, move its groups to another.\n`,
     plan.lostGroups.length > 0 && `Restore these groups with balsactl group restore: ${plan.lostGroups.map(quote).join(', ')}.\n`,
     unused.length > 0 && `Once the groups serve, delete these older copies:\n${unused.join('')}`,
