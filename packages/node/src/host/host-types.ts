@@ -60,8 +60,8 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   /** Resolves when the host has released everything: with null after `close`, or with the error that stopped it. */
   readonly closed: Promise<BalsaError | null>
   /**
-   * Resolves once this host has a current list, and each group in which it votes has opened, has failed or has no majority. Later calls
-   * resolve at once, until the host closes.
+   * Resolves once this host has a current list, and each group in which it votes has opened, has failed or has no majority. After a
+   * lost disk, it waits until the new copies vote. Later calls resolve at once, until the host closes.
    * @throws DEADLINE, STOPPED.
    */
   ready(options?: HostCallOptions): Promise<void>

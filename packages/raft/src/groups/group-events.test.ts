@@ -75,6 +75,30 @@ describe('ready', () => {
     expect(await listOn(c)).toMatchObject([{ state: 'running' }])
   })
 
+  it('waits after a lost disk until the copy votes, so that the next host may stop', async () => {
+    const { hosts, a, b, c } = await withGroup()
+    c.crash()
+    await hosts.replaceDisk(c, a)
+    await hosts.run(c.start({ replaceLostDisk: true }))
+    await hosts.run(c.groups.ready(hosts.limit))
+    expect(await listOn(c)).toMatchObject([{ state: 'running', moves: [] }])
+    b.crash()
+    await hosts.write('c', 'g', 2)
+    expect(await hosts.read('a', 'g')).toEqual([1, 2])
+  })
+
+  it.each(['c', 'ac', 'acd'])('does not wait after a lost disk for a group on %s, which has no majority', async (names) => {
+    const hosts = await new TestHosts('abcde').start()
+    const [a, c, d] = [hosts.host('a'), hosts.host('c'), hosts.host('d')]
+    await hosts.run(c.groups.create('g', { ...hosts.limit, hosts: names.split('') }))
+    await settle(hosts)
+    for (const host of [c, d]) host.crash()
+    await hosts.replaceDisk(c, a)
+    await hosts.run(c.start({ replaceLostDisk: true }))
+    await hosts.run(c.groups.ready(hosts.limit))
+    expect(await listOn(c)).toMatchObject([{ state: 'opening' }])
+  })
+
   it('does not wait for a group that has failed, and ends with the host', async () => {
     const { hosts, c } = await withGroup()
     c.crash(false)

@@ -4,6 +4,7 @@ import { formatId, type MemberId } from '../base/types.js'
 import type { Replica } from '../replica/replica.js'
 import { NOTHING, type Observation } from './group-events.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, resizedIn, type Succession } from './group-list.js'
+import { isHostUp } from './known-hosts.js'
 import type { LocalMember } from './local-member.js'
 import { NO_MAJORITY_HINT } from './majority-log.js'
 import { pathsOf } from './member-files.js'
@@ -117,14 +118,26 @@ export class LocalGroups<Opened extends OpenedMember> {
     return { open: local ?? null, leads: local?.replica?.role === 'leader', error: failure }
   }
 
-  /** The groups in which this host has a vote, and whose member is still opening although the group may have a majority. */
+  /** The groups in which this host has a vote, and whose member is still opening or being copied, although they may have a majority. */
   stillOpening(): string[] {
     const isAwaited = (group: ListedGroup): boolean => {
       const [own] = this.ownIn(group)
       const hasVote = group.votes.some(([holder]) => holder === own) && own !== undefined && !resizedIn(group).includes(own.id)
       return hasVote && this.#stateOf(group).state === 'opening' && (this.localOf(group)?.missingHosts ?? []).length === 0
     }
-    return [...this.#ports.list.groups.values()].flatMap((group) => (isAwaited(group) ? group.name : []))
+    return [...this.#ports.list.groups.values()].flatMap((group) => (isAwaited(group) || this.#isRegaining(group) ? group.name : []))
+  }
+
+  /**
+   * Whether a new member here has yet to take the vote of a lost one, and the other voters are enough to give it. Until then the group
+   * tolerates one failure fewer, so a rollout must not go on to the next host.
+   */
+  #isRegaining(group: ListedGroup): boolean {
+    const replacedInPlace = (members: Succession): boolean => members.length > 1 && members[0]?.host === lastOf(members).host
+    const isLostHere = ([holder]: Succession): boolean => holder !== undefined && this.#reconciler.members.get(holder.id)?.isLost === true
+    if (!group.votes.some((members) => replacedInPlace(members) && isLostHere(members))) return false
+    const others = group.votes.filter((members) => !replacedInPlace(members) && members.some(({ host }) => isHostUp(this.#ports, host)))
+    return 2 * others.length > group.votes.length && this.#stateOf(group).state !== 'failed'
   }
 
   /** Returns undefined while the member opens or copies the group. Opens it again if the application has closed it. */
