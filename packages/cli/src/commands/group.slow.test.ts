@@ -77,6 +77,7 @@ it('reports without a majority of the hosts, and then saves a backup only with -
   const { code, out, err } = await hosts.balsactl('group', 'list')
   expect({ code, out }).toEqual({ code: 0, out: expect.stringMatching(/^acme\tunavailable\t-\t/) })
   expect(err).toMatch(/the hosts have no majority.*\n.*the host b .* does not respond/)
+  expect((await hosts.balsactl('doctor')).out).toContain('balsactl group restore acme FILE --replace --hosts HOSTS')
   const backup = ['group', 'backup', join(hosts.root, 'saved'), '--timeout', '2s']
   expect(await hosts.balsactl(...backup)).toMatchObject({ code: 1, out: '', err: expect.stringContaining('--stale') })
   expect(await hosts.balsactl(...backup, '--stale')).toMatchObject({ code: 0, out: expect.stringContaining('acme.backup') })

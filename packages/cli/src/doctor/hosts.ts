@@ -61,8 +61,10 @@ function adviceFor({ name, state, members }: GroupReport, failed: MemberReport |
   if (state === 'unknown') return 'Upgrade those hosts.'
   const short = members.find((member) => member.state === 'disk-full' || member.state === 'no-descriptors')
   if (failed === undefined && short?.error?.hint) return `On ${short.host}: ${short.error.hint}`
-  if (state === 'unavailable')
-    return `Start or mend its hosts. If most of its copies are lost, restore a backup with ${groupCommand('restore', name, ['--replace'], ['FILE'])}`
+  if (state === 'unavailable') {
+    const restore = groupCommand('restore', name, ['--replace', '--hosts', 'HOSTS'], ['FILE'])
+    return `Start or mend its hosts. If most of its copies are lost, restore a backup on running hosts with ${restore}`
+  }
   if (failed === undefined) return `Start the hosts that are down, and read the logs of the others. See ${groupCommand('show', name)}`
   const move = groupCommand('move', name, ['--from', failed.host, '--to', failed.host])
   return `If the program has failed, mend it and restart ${failed.host}. If its files are damaged or lost, get a new copy with ${move}`
