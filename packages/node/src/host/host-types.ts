@@ -152,6 +152,9 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
    * has the count of the proposals through `client`.
    */
   metrics(): Promise<string>
-  /** Hands over the leadership of each group, and closes everything. It logs and leaves a state machine that is still busy after 10 s. */
+  /**
+   * Hands over the leadership of each group, and closes everything. It logs and leaves a state machine that is still busy after 10 s,
+   * but waits for one that is opening.
+   */
   close(): Promise<void>
 }
