@@ -60,8 +60,8 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   /** Resolves when the host has released everything: with null after `close`, or with the error that stopped it. */
   readonly closed: Promise<BalsaError | null>
   /**
-   * Resolves once this host has a current list, and each group in which it votes has opened, has failed or has no majority. Later calls
-   * resolve at once, until the host closes.
+   * Resolves once this host has a current list, and each group in which it votes has opened, has failed or has no majority. After a
+   * lost disk, it waits until the new copies vote. Later calls resolve at once, until the host closes.
    * @throws DEADLINE, STOPPED.
    */
   ready(options?: HostCallOptions): Promise<void>
@@ -147,8 +147,14 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   addHost(name: string, address: string, options?: HostCallOptions): Promise<void>
   /** Removes a host, which then stops with REMOVED. Throws INVALID while a group has a member there. */
   removeHost(name: string, options?: HostCallOptions): Promise<void>
-  /** The metrics of all groups in the Prometheus text format, with the label `group`. The series of the list of groups have no label. */
+  /**
+   * The metrics of all groups in the Prometheus text format, with the label `group`. The series of the list of groups have no label, nor
+   * has the count of the proposals through `client`.
+   */
   metrics(): Promise<string>
-  /** Hands over the leadership of each group, and closes everything. It logs and leaves a state machine that is still busy after 10 s. */
+  /**
+   * Hands over the leadership of each group, and closes everything. It logs and leaves a state machine that is still busy after 10 s,
+   * but waits for one that is opening.
+   */
   close(): Promise<void>
 }
