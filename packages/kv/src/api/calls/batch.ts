@@ -4,7 +4,8 @@
  *
  * Ann's put, Bob's increment and Cy's delete are one batch. If Bob gives up before the seal, his write is taken out. After it, his outcome
  * is unknown, and the others go on. A batch is *split* into single writes only when these can no longer share their fate: if it is refused
- * for its size or for space, if the session records only some of its results, or if Bob gives up when every attempt has been refused.
+ * for its size or for space, if the session records only some of its results, or if it must be retried after Bob has given up. By then he
+ * may have read his key, found no increment, and made another.
  */
 import {
   addsData,
@@ -41,6 +42,11 @@ const SESSION_EXPIRED_HINT = 'The session expired during a retry. Read the key t
 
 /** `failed` awaits its retry delay, and `held` older batches. The oldest batch is `probing` when it has been sent again. */
 export type Stage = 'open' | 'sent' | 'failed' | 'held' | 'probing' | 'ended'
+
+export const isRetrying = (stage: Stage): boolean => stage === 'failed' || stage === 'held' || stage === 'probing'
+
+/** Whether the member itself reported a timeout. A lost connection also gives OUTCOME_UNKNOWN, but with a cause. */
+export const timedOutAtMember = ({ lastError }: Batch): boolean => lastError?.code === 'OUTCOME_UNKNOWN' && lastError.cause === undefined
 
 export interface BatchOwner {
   failed(batch: Batch): void
@@ -127,8 +133,13 @@ export class Batch extends RetriedRequest {
     if (this.stage === 'ended') return true
     if (this.sealed === null) this.#writes.splice(this.#writes.indexOf(write), 1)
     this.#awaited -= 1
-    if (this.#awaited === 0 || (this.sealed !== null && !this.mayTakeEffect)) this.#split(() => true)
+    if (this.#awaited === 0 || (isRetrying(this.stage) && !this.#mayRepeat)) this.#split(() => true)
     return this.mayTakeEffect
+  }
+
+  /** A write whose caller has given up is sent again only while a member has its proposal, which can take effect anyway. */
+  get #mayRepeat(): boolean {
+    return this.#awaited === this.length || timedOutAtMember(this)
   }
 
   /** Ends the batch. Each write that is awaited and `goesOn` gets a batch of its own. */
@@ -166,7 +177,9 @@ export class Batch extends RetriedRequest {
   }
 
   protected retryDue(): void {
-    this.#owner.retryDue(this)
+    if (this.#mayRepeat) return this.#owner.retryDue(this)
+    this.#split(() => true)
+    this.#owner.pump()
   }
 
   /** If the batch is refused, each write learns its outcome from an attempt of its own, unless there is no space for it anywhere. */

@@ -8,8 +8,8 @@ import { type Command, decodeCommand, encodeCommand } from '../../../../machine/
 import type { CommandResult } from '../../../../machine/src/model/result.js'
 import { EmbeddedStore } from '../../store/embedded-store.test-support.js'
 
-/** The outcome of a proposal: applied after this many ms, refused, applied with its response lost, or dropped. */
-type Route = number | 'refused' | 'unknown' | 'lost'
+/** The outcome of a proposal: applied after this many ms, refused, applied with its response lost, overwritten, or dropped silently. */
+type Route = number | 'refused' | 'unknown' | 'overwritten' | 'lost'
 
 /** Creates a store over a real state machine. `script.route` decides the delay or failure of each proposal. */
 async function setup(seed = 1, strictOrder = false) {
@@ -29,6 +29,7 @@ async function setup(seed = 1, strictOrder = false) {
     if ('stamp' in decoded) script.sent.push(valueOf(decoded))
     await new Promise<void>((resolve) => route !== 'lost' && clock.setTimer(typeof route === 'number' ? route : 1, resolve))
     if (route === 'refused') throw new BalsaError('NO_LEADER', 'scripted')
+    if (route === 'overwritten') throw new BalsaError('LEADERSHIP_LOST', 'scripted')
     const result = apply(command)
     if (route === 'unknown') throw new BalsaError('OUTCOME_UNKNOWN', 'scripted')
     return { result }
@@ -234,6 +235,27 @@ describe('a batch', () => {
     script.sent.length = 0
     await clock.advanceAsync(5000)
     expect(script.sent).toEqual([])
+  })
+
+  it.each([
+    ['in flight', 0.5],
+    ['retried', 500],
+  ])('does not send a write again whose caller gave up while it was %s, and may have read the key since', async (_, deadlineMs) => {
+    const { clock, store, script, value } = await idleStore()
+    script.route = (values) => (values === 'a' ? 1 : 'overwritten')
+    const others = putAll(store, 'abc')
+    const codes = codesOf([store.put('own', 'd', { deadlineMs })])
+    expect(await clock.settled(codes)).toEqual(['OUTCOME_UNKNOWN'])
+    script.route = () => 1
+    await clock.settled(others)
+    expect({ others: value(), abandoned: value('own') }).toEqual({ others: 'c', abandoned: '' })
+  })
+
+  it('keeps a write whose caller has given up while a member still has the proposal', async () => {
+    const { clock, store, script } = await idleStore()
+    script.route = routes({ 'b+c+d': ['unknown'] })
+    await clock.settled(codesOf([putAll(store, 'abc'), store.put('k', 'd', { deadlineMs: 0.5 })]))
+    expect(script.sent).toEqual(['a', 'b+c+d', 'b+c+d'])
   })
 
   it('applies the writes that follow a denied one, once and in order', async () => {

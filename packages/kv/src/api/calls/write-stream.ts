@@ -18,7 +18,7 @@ import { MAX_SESSION_RESULTS } from '@balsa/machine/internal'
 import type { BalsaError } from '@balsa/raft'
 import { Line, WriteWindow } from '@balsa/raft/internal'
 import { invariant } from '@balsa/util/internal'
-import { Batch, type BatchOwner, mayShare, type Stage, type Write } from './batch.js'
+import { Batch, type BatchOwner, isRetrying, mayShare, type Stage, timedOutAtMember, type Write } from './batch.js'
 import type { Call, CallEnvironment, CallLine } from './call.js'
 import type { ClientSession } from './client-session.js'
 import { FullDisk } from './full-disk.js'
@@ -216,8 +216,3 @@ export class WriteStream implements CallLine, BatchOwner {
     invariant(this.#retrying >= 0 && this.#retrying <= this.#batches.length, 'only batches in flight are retried')
   }
 }
-
-const isRetrying = (stage: Stage): boolean => stage === 'failed' || stage === 'held' || stage === 'probing'
-
-/** Whether the member itself reported a timeout. A lost connection also gives OUTCOME_UNKNOWN, but with a cause. */
-const timedOutAtMember = ({ lastError }: Batch): boolean => lastError?.code === 'OUTCOME_UNKNOWN' && lastError.cause === undefined
