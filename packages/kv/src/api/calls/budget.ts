@@ -87,7 +87,7 @@ export class Budget {
     if (error.code !== 'OUTCOME_UNKNOWN' || !this.#hasLost) return error
     return new BalsaError('OUTCOME_UNKNOWN', `${this.spent().message}, and its last write got no response in time`, {
       cause: error,
-      hint: `The write may have been applied: read the key before writing again. ${LOST_HINT}`,
+      hint: `The write may have been applied, or may still be, even after a read. ${LOST_HINT}`,
     })
   }
 

@@ -88,6 +88,15 @@ describe("a store's writes", () => {
     expect(value()).toBe('ac')
   })
 
+  it('advises an update after an unknown outcome, because a read can miss a write that is applied later', async () => {
+    const { clock, store, script, value } = await setup()
+    script.route = () => (script.sent.length === 0 ? 500 : 1)
+    const hint = await clock.settled(store.increment('n', 1, { deadlineMs: 100 }).catch((error: BalsaError) => error.hint))
+    await clock.settled(store.update('n', (entry) => (entry === null ? '1' : undefined)))
+    await clock.advanceAsync(1000)
+    expect({ hint, stored: value('n') }).toEqual({ hint: expect.stringContaining('`update`'), stored: '1' })
+  })
+
   it('reports DEADLINE, not OUTCOME_UNKNOWN, for a write that times out behind a slow write', async () => {
     const { clock, store, script, value } = await setup()
     script.route = routes({ a: [500] })
