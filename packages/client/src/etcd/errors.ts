@@ -58,7 +58,7 @@ const REFUSALS: ReadonlyMap<number, ErrorCode> = new Map([
 /** Errors after which a retry, possibly on another server, may succeed. */
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'OVERLOADED'])
 
-const UNKNOWN_HINT = 'The etcd API cannot deduplicate writes, so this one is not retried. Read the key to see whether it was applied.'
+const UNKNOWN_HINT = 'The etcd API cannot deduplicate writes, so this one is not retried. It may be applied even after a read.'
 
 export const isRetryable = (error: BalsaError): boolean => RETRYABLE.has(error.code)
 

@@ -212,7 +212,7 @@ export function cancelled(reason: CancelReason, cause: unknown): BalsaError {
 export function cancelledUnknown(reason: CancelReason, cause: unknown): BalsaError {
   const why = reason === 'ABORTED' ? 'the caller aborted' : 'the deadline passed'
   return new BalsaError('OUTCOME_UNKNOWN', `${why} while the command was being replicated: it may still be applied`, {
-    hint: 'Read the state before retrying, or use a session, which makes retries safe.',
+    hint: 'It may be applied even after a read. Retry only with a session, or if applying it twice does no harm.',
     ...(cause === undefined ? {} : { cause }),
   })
 }

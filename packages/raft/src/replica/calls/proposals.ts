@@ -288,7 +288,7 @@ export class ProposalTable<Result> {
         'LEADERSHIP_LOST',
         'this member lost its leadership before the command was committed: it may still be applied',
         {
-          hint: 'Read the state before retrying, or use a session, which makes retries safe.',
+          hint: 'It may be applied even after a read. Retry only with a session, or if applying it twice does no harm.',
         },
       )
       this.#reject(proposal, error)

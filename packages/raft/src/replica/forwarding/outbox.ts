@@ -302,7 +302,7 @@ function inBatches(commands: Forward['commands']): Forward['commands'][] {
 
 export const unknownOutcome = (cause: string, code: 'OUTCOME_UNKNOWN' | 'LEADERSHIP_LOST' = 'OUTCOME_UNKNOWN'): BalsaError =>
   new BalsaError(code, `${cause}: the command may or may not take effect`, {
-    hint: 'Read the state before retrying, or use a session, which makes retries safe.',
+    hint: 'It may be applied even after a read. Retry only with a session, or if applying it twice does no harm.',
   })
 
 const leaderLost = (): BalsaError => unknownOutcome('the leader was lost after the command was forwarded', 'LEADERSHIP_LOST')

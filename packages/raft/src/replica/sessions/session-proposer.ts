@@ -118,7 +118,7 @@ export class SessionProposer<Result> {
       // Report a refusal only if no earlier attempt may have been applied.
       if (!call.mayBeApplied) throw cause
       throw new BalsaError('OUTCOME_UNKNOWN', `the command takes effect once or not at all: ${messageOf(cause)}`, {
-        hint: 'Read the state before proposing it again: a new call is a new command.',
+        hint: 'It may be applied even after a read. A new call is a new command, so repeat it only if it checks the state.',
         cause,
       })
     } finally {
