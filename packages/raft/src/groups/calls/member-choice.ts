@@ -114,13 +114,14 @@ export class MemberChoice {
 
   #reachable(): Target[] {
     const { link, name } = this.#ports
-    return this.#rules.members().flatMap(({ id: member, host: hostName, incarnation }) => {
+    const members = this.#rules.members()
+    return members.flatMap(({ id: member, host: hostName, incarnation }) => {
       const host = link.hostNamed(hostName)
       const version = host === undefined ? null : link.versionOf(host)
       if (host === undefined || version === null || incarnation === 0) return []
       // The rule concerns messages between hosts, and a call to this host's own member sends none.
       if (hostName === name || hasRule(version, 'groupCalls')) return { member, host, hostName }
-      this.lastError ??= heldBack(hostName, version)
+      if (members.every((other) => other.host !== name)) this.lastError ??= heldBack(hostName, version)
       return []
     })
   }
