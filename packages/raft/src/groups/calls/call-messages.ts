@@ -1,12 +1,14 @@
 /**
  * The calls that a host sends to a member of a group, and their responses. Each is the message of one parcel (link-messages.ts).
  *
- *   requests   (ref | u8 position in REQUEST_TYPES | timeoutMs | index | maxStaleMs + 1, or 0 | machineVersion, or 0 | bytes payload)*
+ *   requests   stream | sequence |
+ *              (ref | u8 position in REQUEST_TYPES | timeoutMs | index | maxStaleMs + 1, or 0 | machineVersion, or 0 | bytes payload)*
  *   responses  boolean leads | appliedIndex | (ref | u8 position in OUTCOME_TYPES | an error, or: index | term | bytes value)*
  *
  * Numbers are varints. An error is encoded as in replica-messages.ts.
  */
 import { type BalsaError, ByteReader, ByteWriter } from '@balsa/util/internal'
+import type { MessageId } from '../../replica/peers/duplicate-filter.js'
 import { readError, writeError } from '../../wire/replica-messages.js'
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0)
@@ -67,8 +69,10 @@ export interface MemberState {
 
 const writer = new ByteWriter()
 
-export function encodeRequests(requests: readonly SentRequest[]): Uint8Array {
+export function encodeRequests({ stream, sequence }: MessageId, requests: readonly SentRequest[]): Uint8Array {
   writer.reset()
+  writer.varint(stream)
+  writer.varint(sequence)
   for (const { ref, timeoutMs, request } of requests) {
     const { type, index = 0, maxStaleMs = Infinity, machineVersion = 0, payload } = request
     writer.varint(ref)
@@ -83,8 +87,10 @@ export function encodeRequests(requests: readonly SentRequest[]): Uint8Array {
 }
 
 /** The payloads are views of `bytes`. Throws MALFORMED. */
-export function decodeRequests(bytes: Uint8Array): SentRequest[] {
+export function decodeRequests(bytes: Uint8Array): MessageId & { readonly requests: readonly SentRequest[] } {
   const reader = new ByteReader(bytes, 'calls of a group')
+  const stream = reader.varint('stream')
+  const sequence = reader.varint('sequence')
   const requests: SentRequest[] = []
   while (reader.remaining > 0) {
     const ref = reader.varint('ref')
@@ -96,7 +102,7 @@ export function decodeRequests(bytes: Uint8Array): SentRequest[] {
     const maxStaleMs = staleLimit === 0 ? undefined : staleLimit - 1
     requests.push({ ref, timeoutMs, request: { type, index, maxStaleMs, machineVersion, payload: reader.bytes('payload') } })
   }
-  return requests
+  return { stream, sequence, requests }
 }
 
 export function encodeResponses({ leads, appliedIndex }: MemberState, responses: readonly Response[]): Uint8Array {

@@ -1,9 +1,10 @@
-/** Runs the calls that hosts send to this host's members. It keeps nothing between two calls: the caller decides what to retry. */
+/** Runs the calls that hosts send to this host's members. It runs each at most once, and the caller decides what to retry. */
 import { BalsaError, messageOf } from '@balsa/util/internal'
 import type { MemberId } from '../../base/types.js'
 import { tryDecode } from '../../repair/messages.js'
 import { RECOVERY } from '../../replica/apply/recovery.js'
 import { RELAY } from '../../replica/calls/commands.js'
+import { DuplicateFilter } from '../../replica/peers/duplicate-filter.js'
 import { MAX_CALL_BYTES } from '../../replica/peers/peer-calls.js'
 import type { ReadOptions } from '../../replica/reads/read-options.js'
 import type { Replica } from '../../replica/replica.js'
@@ -44,12 +45,16 @@ function ignoreDeadline(error: unknown): void {
 
 export class CallServer {
   readonly #ports: CallPorts
+  /** By host. The second copy of a command could be refused after the first has taken effect, or be applied again without a session. */
+  readonly #filters = new Map<MemberId, DuplicateFilter>()
 
   constructor(ports: CallPorts) {
     this.#ports = ports
   }
 
   receive(host: MemberId, { to: member, from: caller, message }: Parcel): void {
+    const decoded = tryDecode(decodeRequests, message)
+    if (decoded === null || !this.#filters.getOrInsertComputed(host, () => new DuplicateFilter()).isFirstCopy(decoded)) return
     const { clock, link } = this.#ports
     const replica = this.#ports.memberWith(member)
     const responses = new Gathering<Response>(clock, (items) => {
@@ -60,7 +65,7 @@ export class CallServer {
       link.flush()
     })
     const nowMs = clock.now()
-    for (const { ref, timeoutMs, request } of tryDecode(decodeRequests, message) ?? []) {
+    for (const { ref, timeoutMs, request } of decoded.requests) {
       const respond = (outcome: Outcome): void => responses.add({ ref, outcome }, outcome.type === 'failed' ? 0 : outcome.value.length)
       if (replica instanceof BalsaError) respond(failed(replica))
       else this.#run(replica, request, { untilMs: nowMs + timeoutMs }).then(respond, (error: unknown) => respond(failed(error)))

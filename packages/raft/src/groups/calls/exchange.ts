@@ -4,6 +4,7 @@ import { asMemberId, type MemberId } from '../../base/types.js'
 import { drawId } from '../../member/draw-id.js'
 import type { Timer } from '../../ports/clock.js'
 import { tryDecode } from '../../repair/messages.js'
+import type { MessageId } from '../../replica/peers/duplicate-filter.js'
 import { ParcelKind } from '../link-messages.js'
 import { decodeResponses, encodeRequests, type Outcome, type Request, type SentRequest } from './call-messages.js'
 import type { CallPorts } from './call-ports.js'
@@ -15,6 +16,12 @@ export interface Target {
   readonly member: MemberId
   readonly host: MemberId
   readonly hostName: string
+}
+
+/** What a host has once for all its groups. */
+export interface SharedByExchanges {
+  readonly server: CallServer
+  nextMessageId(): MessageId
 }
 
 export interface Receiver {
@@ -48,16 +55,16 @@ export class Exchange {
   /** The highest index that a member has said to have applied. */
   appliedIndex = 0
   readonly #ports: CallPorts
-  readonly #server: CallServer
+  readonly #shared: SharedByExchanges
   readonly #sent = new NumberMap<Sent>()
   readonly #unsent: Gathering<Sent>
   #bytes = 0
   #lastRef = 0
   #timer: Timer | null = null
 
-  constructor(ports: CallPorts, server: CallServer) {
+  constructor(ports: CallPorts, shared: SharedByExchanges) {
     this.#ports = ports
-    this.#server = server
+    this.#shared = shared
     this.id = asMemberId(drawId(ports.random))
     this.#unsent = new Gathering(ports.clock, (requests) => this.#transmit(requests))
   }
@@ -76,7 +83,7 @@ export class Exchange {
     this.#sent.set(ref, sent)
     // Other requests need `appliedIndex`, which comes with a message.
     if (request.type === 'service' && target.hostName === this.#ports.name)
-      this.#server.serveOwn(target.member, sent, (outcome, leads) => this.#end(ref, outcome, leads))
+      this.#shared.server.serveOwn(target.member, sent, (outcome, leads) => this.#end(ref, outcome, leads))
     else this.#unsent.add(sent, request.payload.length)
     this.#timer ??= clock.setTimer(CHECK_MS, this.#check)
     return ref
@@ -106,8 +113,10 @@ export class Exchange {
 
   #transmit(requests: readonly Sent[]): void {
     const { link } = this.#ports
-    for (const [{ host, member }, own] of Map.groupBy(requests, ({ target }) => target))
-      link.send(host, 'append', { to: member, from: this.id, kind: ParcelKind.requests, message: encodeRequests(own) })
+    for (const [{ host, member }, own] of Map.groupBy(requests, ({ target }) => target)) {
+      const message = encodeRequests(this.#shared.nextMessageId(), own)
+      link.send(host, 'append', { to: member, from: this.id, kind: ParcelKind.requests, message })
+    }
     link.flush()
   }
 

@@ -2,10 +2,12 @@
 import { BalsaError } from '@balsa/util/internal'
 import type { MemberId } from '../../base/types.js'
 import { CallGuards } from '../../replica/calls/calls.js'
+import { newStreamId } from '../../wire/replica-messages.js'
 import { type ListedGroup, unknownGroup } from '../group-list.js'
 import { type Parcel, ParcelKind } from '../link-messages.js'
 import type { CallPorts } from './call-ports.js'
 import { CallServer } from './call-server.js'
+import type { SharedByExchanges } from './exchange.js'
 import { GroupRoute } from './group-route.js'
 
 /** In heartbeats: how long `close` waits for the calls in flight. */
@@ -16,7 +18,7 @@ export const hostStopped = (): BalsaError => new BalsaError('STOPPED', 'this hos
 
 export class GroupCalls {
   readonly ports: CallPorts
-  readonly #server: CallServer
+  readonly #shared: SharedByExchanges
   readonly #guards: CallGuards
   /** By the group's id. */
   readonly #routes = new Map<number, GroupRoute>()
@@ -26,7 +28,9 @@ export class GroupCalls {
 
   constructor(ports: CallPorts) {
     this.ports = ports
-    this.#server = new CallServer(ports)
+    const stream = newStreamId(ports.random)
+    let sequence = 0
+    this.#shared = { server: new CallServer(ports), nextMessageId: () => ({ stream, sequence: ++sequence }) }
     this.#guards = new CallGuards(ports.clock)
   }
 
@@ -35,14 +39,14 @@ export class GroupCalls {
     if (this.#isClosed) throw hostStopped()
     const known = this.#routes.get(group.id)
     if (known !== undefined) return Object.assign(known, { group })
-    const route = new GroupRoute(this.ports, this.#guards, this.#server, group)
+    const route = new GroupRoute(this.ports, this.#guards, this.#shared, group)
     this.#routes.set(group.id, route)
     this.#listening.set(route.exchange.id, route)
     return route
   }
 
   receive(host: MemberId, parcel: Parcel): void {
-    if (parcel.kind === ParcelKind.requests) this.#server.receive(host, parcel)
+    if (parcel.kind === ParcelKind.requests) this.#shared.server.receive(host, parcel)
     else this.#listening.get(parcel.to)?.exchange.receive(parcel.message)
   }
 

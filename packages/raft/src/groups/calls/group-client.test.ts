@@ -43,6 +43,13 @@ describe.each([true, false])('with exactlyOnce %s', (exactlyOnce) => {
     expect(await read(clientOn('e'), { consistency: 'stale' })).toEqual(range(6))
   })
 
+  it('applies a command once if the network delivers it twice', async () => {
+    const { hosts, clientOn, write, read } = await startWith()
+    hosts.network.conditions = { ...hosts.network.conditions, duplicateRate: 1 }
+    for (const value of range(3)) await write(clientOn('d'), value)
+    expect(await read(clientOn('d'))).toEqual(range(3))
+  })
+
   it('waits through an election', async () => {
     const { clientOn, write, read, leader } = await startWith()
     const client = clientOn('d')

@@ -18,9 +18,8 @@ import type { Applied, SessionOutcome } from '../../replica/sessions/session-tab
 import type { HostedMember, ListedGroup } from '../group-list.js'
 import { NO_BYTES, type Request, type Served } from './call-messages.js'
 import type { CallPorts } from './call-ports.js'
-import type { CallServer } from './call-server.js'
 import { Dispatcher } from './dispatcher.js'
-import { Exchange } from './exchange.js'
+import { Exchange, type SharedByExchanges } from './exchange.js'
 import { errorOf } from './thrown.js'
 
 /** In heartbeats: how long a member may take for an attempt. That covers an election, unless the attempt is a stale read. */
@@ -51,12 +50,12 @@ export class GroupRoute {
   readonly #pendingBytes: PendingBytes
   readonly #session: SessionProposer<unknown> | null
 
-  constructor(ports: CallPorts, guards: CallGuards, server: CallServer, group: ListedGroup) {
+  constructor(ports: CallPorts, guards: CallGuards, shared: SharedByExchanges, group: ListedGroup) {
     const { clock, calls, heartbeatIntervalMs, name } = ports
     this.#ports = ports
     this.#guards = guards
     this.group = group
-    this.exchange = new Exchange(ports, server)
+    this.exchange = new Exchange(ports, shared)
     this.#current = this.#toLeader({ type: 'caughtUp', payload: NO_BYTES })
     this.#stale = new Dispatcher(ports, guards, this.exchange, {
       members: this.#members,
