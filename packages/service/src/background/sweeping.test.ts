@@ -22,6 +22,16 @@ it('waits for a command that takes seconds to delete the expired keys', async ()
   expect({ keys: machine.keys, compactions: compact.mock.calls.length }).toEqual({ keys: 1, compactions: 1 })
 })
 
+it('gives up if the command that deletes the keys fails', async () => {
+  const { clock, machine, compact } = overdueMachine()
+  vi.mocked(clock.defer).mockImplementationOnce(() => {
+    throw new Error('the member has stopped')
+  })
+  await expect(machine.apply([machine.entry(put('kept'))])).rejects.toThrow('the member has stopped')
+  await clock.settled(untilSwept({ machine, clock }, compact))
+  expect(compact).not.toHaveBeenCalled()
+})
+
 it('gives up if no command runs, so that a backup is possible without a quorum', async () => {
   const { clock, machine, compact } = overdueMachine()
   await clock.settled(untilSwept({ machine, clock }, compact))
