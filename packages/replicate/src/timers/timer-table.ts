@@ -18,6 +18,9 @@ export type TimerChange = readonly [key: string, timer: StoredTimer | null | num
 /** The timer that a change sets, if it sets one. */
 export const timerSetBy = ([, timer]: TimerChange): StoredTimer | null => (typeof timer === 'number' ? null : timer)
 
+/** Whether a change records that a timer's command has failed, or is suspected of ending a process. */
+export const isFailureOrSuspicion = ([, timer]: TimerChange): boolean => typeof timer === 'number' || timer?.failure !== undefined
+
 export interface QueuedTimer {
   readonly key: string
   timer: StoredTimer
