@@ -28,7 +28,7 @@ describe('describeError', () => {
   const context = { command: 'put', endpoints: ['h:1', 'h:2'] }
   it('describeError prints the error code, the reason, the endpoints and the command to run next', () => {
     expect(describeError(new BalsaError('OUTCOME_UNKNOWN', 'lost\u001b'), context)).toBe(
-      'balsactl put: OUTCOME_UNKNOWN: lost\\u001b (asked h:1,h:2)\nNext: the write may still be applied, so repeat it only with a condition. Read the key with: balsactl --endpoints h:1,h:2 get KEY\n',
+      'balsactl put: OUTCOME_UNKNOWN: lost\\u001b (asked h:1,h:2)\nNext: the write may be applied even after you read the key with balsactl --endpoints h:1,h:2 get KEY\n',
     )
     expect(describeError(new BalsaError('OUTCOME_UNKNOWN', 'lost'), { ...context, command: 'user grant-role' })).toMatch(
       /\nNext: check whether it was applied: balsactl --endpoints h:1,h:2 user list\n$/,

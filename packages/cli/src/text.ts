@@ -72,7 +72,7 @@ function nextStep(error: BalsaError, command: string, endpoints: string): string
   if (error.family === 'unknown' && shownBy !== undefined)
     return `check whether it was applied: balsactl --endpoints ${endpoints} ${shownBy}`
   if (error.family === 'unknown')
-    return `the write may still be applied, so repeat it only with a condition. Read the key with: balsactl --endpoints ${endpoints} get KEY`
+    return `the write may be applied even after you read the key with balsactl --endpoints ${endpoints} get KEY`
   if (UNREACHABLE.has(error.code)) {
     if (endpoints.includes('peer://')) return 'check --endpoints and the secret, and that a majority of the members is running'
     if (endpoints.includes('https:')) return 'check --endpoints, --cacert, --cert and --key'

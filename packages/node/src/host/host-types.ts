@@ -61,7 +61,8 @@ export interface Host<Result = unknown, Query = unknown, Answer = unknown> exten
   readonly closed: Promise<BalsaError | null>
   /**
    * Resolves once this host has a current list, and each group in which it votes has opened, has failed or has no majority. After a
-   * lost disk, it waits until the new copies vote. Later calls resolve at once, until the host closes.
+   * lost disk, it waits until each new copy votes, unless most of that group's hosts are down. Later calls resolve at once, until the
+   * host closes.
    * @throws DEADLINE, STOPPED.
    */
   ready(options?: HostCallOptions): Promise<void>
