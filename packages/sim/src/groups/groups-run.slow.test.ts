@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { runSeed } from '../swarm/run-seed.js'
 
 /** Code changes alter what a single seed reaches, so the test tries successive ones. */
-const LAST_SEED = 16
+const LAST_SEED = 48
 
 it('hosts keep their groups through faults, moves, restores, deletions and changes of the hosts', async () => {
   const missing = new Set([
