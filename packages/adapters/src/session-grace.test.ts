@@ -10,7 +10,7 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that is touche
   async function kept(from: 'login' | 'read', rolling = true) {
     const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling })
     // Before 11.2, the plugin calls only `set`.
-    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done: () => void) {
+    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done?: () => void) {
       return this.set(id, session, done)
     }
     const spy = method === 'set' ? vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(asSet) : null
