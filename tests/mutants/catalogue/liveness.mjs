@@ -130,9 +130,9 @@ export const liveness = [
   },
   {
     key: 'L16',
-    title: 'waiting to catch up retries an overloaded read without a pause',
-    patches: [['raft/replica/calls/waits', "if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {", 'if (false) {']],
+    title: 'waiting to catch up retries a refused read without a pause',
+    patches: [['raft/replica/calls/waits', 'await this.#pause(() => core.term !== term || core.leaderId !== leaderId, options);', '']],
     swarm: [],
-    tests: ['packages/sim/src/swarm/overload.slow.test.ts'],
+    tests: ['packages/raft/src/replica/calls/caught-up-wait.test.ts'],
   },
 ]

@@ -69,26 +69,32 @@ export class Waits {
   }
 
   async untilCaughtUp(options: CallOptions): Promise<void> {
+    const { core, guards } = this.#driver
     for (;;) {
       await this.waitFor('leader-known', options)
+      const { term, leaderId } = core
       try {
         await this.#host.readIndex(options)
         return
       } catch (error) {
         const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED', 'UNAVAILABLE'].includes(error.code)
         if (!temporary) throw error
-        if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {
-          // A stalled member refuses the read before it looks at the deadline.
-          const ended = this.#driver.guards.refusal(options)
-          if (ended !== null) throw ended
-          // Wait on a timer. The refused read itself triggers a driver iteration, so waiting for the next iteration would spin.
-          await new Promise<void>((resolve) => void this.#host.clock.setTimer(this.#host.electionTimeoutMs / 10, resolve))
-          continue
-        }
       }
-      // Retry after the driver's next iteration.
-      let iterations = 0
-      await this.until(() => iterations++ > 0, options)
+      // A stalled member refuses the read before it looks at the deadline.
+      const ended = guards.refusal(options)
+      if (ended !== null) throw ended
+      // Asking the same leader again at once would spin: one that has stepped down refuses until this member notices.
+      await this.#pause(() => core.term !== term || core.leaderId !== leaderId, options)
+    }
+  }
+
+  /** Waits a tenth of an election timeout, or until `isOver`. */
+  async #pause(isOver: () => boolean, options: CallOptions): Promise<void> {
+    const { clock, electionTimeoutMs } = this.#host
+    try {
+      await this.until(isOver, { ...options, untilMs: Math.min(options.untilMs ?? Infinity, clock.now() + electionTimeoutMs / 10) })
+    } catch (error) {
+      if (!(error instanceof BalsaError) || error.code !== 'DEADLINE') throw error
     }
   }
 
