@@ -11,7 +11,8 @@ const CHECK_MS = 2000
 /** Returns the first endpoint that says that it is a host, with the options that reach it. */
 export async function findHost(flags: CommonFlags, io: Io): Promise<{ readonly endpoint: string; readonly options: CommonOptions } | null> {
   try {
-    const options = hostOptions(flags, io)
+    // The command has already warned about these flags.
+    const options = hostOptions(flags, { ...io, err: () => undefined })
     const dialer = new HostDialer({ ...options, timeoutMs: Math.min(CHECK_MS, options.timeoutMs) })
     const peers = await Promise.all(options.endpoints.map((endpoint) => dialer.probe(endpoint)))
     const endpoint = options.endpoints[peers.findIndex((peer) => peer.type === 'running' && peer.kind === 'host')]
