@@ -4,10 +4,10 @@ import type { KeyValue, Namespace } from '@balsa/kv'
 import { checkOptions } from '@balsa/util/internal'
 import { Cookie, type SessionData, Store } from 'express-session'
 import { type Callback, settle } from './adapter-store.js'
-import { deleteRange } from './delete-range.js'
+import { type DeletedPage, deleteRange } from './delete-range.js'
 import { holdResponse, holdResponses } from './held-responses.js'
 import { expiryOf } from './session-json.js'
-import { SESSION_OPTIONS, Sessions, type SessionStoreOptions, TOMBSTONES, tombstoneTtlOf } from './sessions.js'
+import { SESSION_OPTIONS, Sessions, type SessionStoreOptions, TOMBSTONES } from './sessions.js'
 
 export type { SessionStoreOptions } from './sessions.js'
 
@@ -105,14 +105,12 @@ export class ExpressSessionStore extends Store {
 
   /** Destroys all sessions. */
   override clear(callback?: Callback): Promise<void> {
-    const { calls, prefix, rules } = this.#sessions
+    const { calls, prefix } = this.#sessions
     // Other calls and responses wait only for the deletes. The slower tombstones follow.
     const deleting = calls.alone(async (keys) => {
-      // The history cannot tell what was deleted, because the deletes themselves can exceed its size limit.
-      const ttlsMs = new Map<string, number>()
-      const onListed = (entry: KeyValue): void => void ttlsMs.set(entry.keyText(), tombstoneTtlOf(entry, rules.ttlMs))
-      await deleteRange(keys.namespace(prefix), '', this.#allIds.to, onListed)
-      const recording = this.#sessions.recordCleared(keys, ttlsMs)
+      const pages: DeletedPage[] = []
+      await deleteRange(keys.namespace(prefix), '', this.#allIds.to, (page) => void pages.push(page))
+      const recording = this.#sessions.recordCleared(keys, pages)
       calls.finishBeforeClose(keys, recording)
       return { recording }
     })

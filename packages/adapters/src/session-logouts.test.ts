@@ -1,8 +1,9 @@
 /** What a logout records, and what a save reports, on the session stores' own methods. */
 import { promisify } from 'node:util'
+import type { KeyValue } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import type { SessionData } from 'express-session'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { testStore } from '../../node/src/test-store/test-store.js'
 import { openStore, recordWarnings } from './adapters.test-support.js'
 import { ExpressSessionStore } from './express-session.js'
@@ -152,6 +153,16 @@ describe('clear', () => {
     await Promise.all([sessions.clear(), compacting])
     const tombstones = (await store.range({ prefix: '~logouts/' }, { countOnly: true })).count
     expect({ sessions: await sessions.length(), tombstones }).toEqual({ sessions: 0, tombstones: 1100 })
+  })
+
+  it('lets a later call start before it has read any value', async () => {
+    const { store, sessions } = await stored(1100)
+    const parse = vi.spyOn(Object.getPrototypeOf(await store.get('sessions/id0')) as KeyValue, 'json')
+    onTestFinished(() => parse.mockRestore())
+    let parsedBeforeRead: number | undefined
+    vi.spyOn(store, 'get').mockImplementationOnce(async () => ((parsedBeforeRead = parse.mock.calls.length), null))
+    await Promise.all([sessions.clear(), sessions.get('id0')])
+    expect({ parsedBeforeRead, parsed: parse.mock.calls.length }).toEqual({ parsedBeforeRead: 0, parsed: 1100 })
   })
 
   it("deletes a wrapper's copy that is saved before its tombstone", async () => {
