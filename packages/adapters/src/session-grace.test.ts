@@ -50,3 +50,32 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that is touche
     expect({ error: await saveAfter(40_000, { user: 'bob' }), next: await site.visit() }).toEqual({ error: undefined, next: 'bob' })
   })
 })
+
+describe('a Fastify session behind a wrapper that saves deep copies', () => {
+  /** The stored date has 20 seconds left when a request reads the session. Its object is saved 30 seconds later. */
+  async function savedLate(beforeSave: (session: TestSession) => void) {
+    const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling: false })
+    const compareAndSet = Reflect.get(FastifySessionStore.prototype, 'compareAndSet')
+    const saveCopy = function (this: FastifySessionStore, id: string, generation: string, saved: object, done?: () => void) {
+      return compareAndSet.call(this, id, generation, JSON.parse(JSON.stringify(saved)) as object, done)
+    }
+    const spy = vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(saveCopy)
+    onTestFinished(() => spy.mockRestore())
+    let session!: TestSession
+    await site.logIn()
+    await site.wait(40_000)
+    await site.visit((found) => (session = found))
+    await site.wait(30_000)
+    beforeSave(Object.assign(session, { user: 'bob' }))
+    const error = ((await call(session, 'save')) as { code: string } | undefined)?.code
+    return { error, next: await site.visit() }
+  }
+
+  it('stays expired if it is touched after its end', async () => {
+    expect(await savedLate(touch)).toEqual({ error: 'ENOENT', next: 'nobody' })
+  })
+
+  it('is saved by a slow request that began in time', async () => {
+    expect(await savedLate(() => undefined)).toEqual({ error: undefined, next: 'bob' })
+  })
+})

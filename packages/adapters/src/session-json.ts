@@ -29,8 +29,8 @@ export function lifetimeOf(session: StoredSession, defaultTtlMs: number): number
 export const hasOriginalMaxAge = (session: StoredSession): boolean => Boolean(cookieOf(session).originalMaxAge)
 
 /** Whether a stored session of Fastify has ended, although its key may still exist. */
-export const isPastItsDate = (session: StoredSession): boolean =>
-  hasOriginalMaxAge(session) && (expiryOf(session) ?? Infinity) <= Date.now()
+export const isPastItsDate = (session: StoredSession, atMs = Date.now()): boolean =>
+  hasOriginalMaxAge(session) && (expiryOf(session) ?? Infinity) <= atMs
 
 export function withExpiry(json: string, expiryMs: number | null): string {
   const session = parseSession(json)
