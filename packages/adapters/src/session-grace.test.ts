@@ -1,5 +1,6 @@
 /** A Fastify session whose date has passed, while its key stays for slow requests. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { Callback } from './adapter-store.js'
 import { FastifySessionStore } from './fastify-session.js'
 import { call, MINUTE_MS, siteOf, type TestSession } from './sessions.test-support.js'
 
@@ -10,7 +11,7 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that is touche
   async function kept(from: 'login' | 'read', rolling = true) {
     const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling })
     // Before 11.2, the plugin calls only `set`.
-    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done?: () => void) {
+    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done?: Callback) {
       return this.set(id, session, done)
     }
     const spy = method === 'set' ? vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(asSet) : null
@@ -56,7 +57,7 @@ describe('a Fastify session behind a wrapper that saves deep copies', () => {
   async function savedLate(beforeSave: (session: TestSession) => void) {
     const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling: false })
     const compareAndSet = Reflect.get(FastifySessionStore.prototype, 'compareAndSet')
-    const saveCopy = function (this: FastifySessionStore, id: string, generation: string, saved: object, done?: () => void) {
+    const saveCopy = function (this: FastifySessionStore, id: string, generation: string, saved: object, done?: Callback) {
       return compareAndSet.call(this, id, generation, JSON.parse(JSON.stringify(saved)) as object, done)
     }
     const spy = vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(saveCopy)
