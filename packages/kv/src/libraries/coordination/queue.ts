@@ -99,8 +99,10 @@ async function tryOnce(
     place = { lease, key, createRevision }
     if (entered?.isFirst !== true) await untilFirst(environment, prefix, place, waiting, waitMs)
     // After an outage, the lease may have too little time left for its overdue renewal. The caller would lose the lock at once.
-    if (lease.remainingMs <= lease.marginMs && !waiting.isOver)
-      await Promise.race([lease.confirm(lease.marginMs), new Promise<void>((resolve) => waiting.signal.addEventListener('abort', resolve))])
+    if (lease.remainingMs <= lease.marginMs && !waiting.isOver) {
+      const aborted = new Promise<void>((resolve) => waiting.signal.addEventListener('abort', () => resolve()))
+      await Promise.race([lease.confirm(lease.marginMs), aborted])
+    }
     if (environment.isClosing) throw new BalsaError('STOPPED', 'the store is closed')
     if (!waiting.isOver && lease.remainingMs > 0) return place
   } catch (error) {
