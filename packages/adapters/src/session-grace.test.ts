@@ -1,5 +1,6 @@
 /** A Fastify session whose date has passed, while its key stays for slow requests. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { Callback } from './adapter-store.js'
 import { FastifySessionStore } from './fastify-session.js'
 import { call, MINUTE_MS, siteOf, type TestSession } from './sessions.test-support.js'
 
@@ -10,7 +11,7 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that is touche
   async function kept(from: 'login' | 'read', rolling = true) {
     const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling })
     // Before 11.2, the plugin calls only `set`.
-    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done?: () => void) {
+    const asSet = function (this: FastifySessionStore, id: string, _: string, session: object, done?: Callback) {
       return this.set(id, session, done)
     }
     const spy = method === 'set' ? vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(asSet) : null
@@ -48,5 +49,34 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that is touche
   it('saves a session whose date has passed within one maxAge of its read', async () => {
     const { site, saveAfter } = await kept('read', false)
     expect({ error: await saveAfter(40_000, { user: 'bob' }), next: await site.visit() }).toEqual({ error: undefined, next: 'bob' })
+  })
+})
+
+describe('a Fastify session behind a wrapper that saves deep copies', () => {
+  /** The stored date has 20 seconds left when a request reads the session. Its object is saved 30 seconds later. */
+  async function savedLate(beforeSave: (session: TestSession) => void) {
+    const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling: false })
+    const compareAndSet = Reflect.get(FastifySessionStore.prototype, 'compareAndSet')
+    const saveCopy = function (this: FastifySessionStore, id: string, generation: string, saved: object, done?: Callback) {
+      return compareAndSet.call(this, id, generation, JSON.parse(JSON.stringify(saved)) as object, done)
+    }
+    const spy = vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(saveCopy)
+    onTestFinished(() => spy.mockRestore())
+    let session!: TestSession
+    await site.logIn()
+    await site.wait(40_000)
+    await site.visit((found) => (session = found))
+    await site.wait(30_000)
+    beforeSave(Object.assign(session, { user: 'bob' }))
+    const error = ((await call(session, 'save')) as { code: string } | undefined)?.code
+    return { error, next: await site.visit() }
+  }
+
+  it('stays expired if it is touched after its end', async () => {
+    expect(await savedLate(touch)).toEqual({ error: 'ENOENT', next: 'nobody' })
+  })
+
+  it('is saved by a slow request that began in time', async () => {
+    expect(await savedLate(() => undefined)).toEqual({ error: undefined, next: 'bob' })
   })
 })
