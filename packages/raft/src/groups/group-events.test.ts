@@ -99,6 +99,34 @@ describe('ready', () => {
     expect(await listOn(c)).toMatchObject([{ state: 'opening' }])
   })
 
+  it('does not wait after a lost disk for a group whose member on another host has failed', async () => {
+    const { hosts, a, b, c } = await withGroup()
+    b.crash(false)
+    b.machine = () => expect.unreachable('no such table')
+    await hosts.run(b.start())
+    c.crash()
+    await hosts.replaceDisk(c, a)
+    await hosts.run(c.start({ replaceLostDisk: true }))
+    await hosts.run(c.groups.ready(hosts.limit))
+    expect(await listOn(c)).toMatchObject([{ state: 'opening' }])
+  })
+
+  it('waits after a lost disk for a group whose member on another host opens slowly', async () => {
+    const { hosts, a, b, c } = await withGroup()
+    await hosts.run((await hosts.replica('b', 'g')).takeSnapshot())
+    b.crash(false)
+    const restored = Promise.withResolvers<void>()
+    b.afterRestore = () => restored.promise
+    await hosts.run(b.start())
+    c.crash()
+    await hosts.replaceDisk(c, a)
+    await hosts.run(c.start({ replaceLostDisk: true }))
+    await expect(hosts.run(c.groups.ready({ untilMs: hosts.clock.now() + 20_000 }))).rejects.toMatchObject({ code: 'DEADLINE' })
+    restored.resolve()
+    await hosts.run(c.groups.ready(hosts.limit))
+    expect(await listOn(c)).toMatchObject([{ state: 'running', moves: [] }])
+  })
+
   it('does not wait for a group that has failed, and ends with the host', async () => {
     const { hosts, c } = await withGroup()
     c.crash(false)

@@ -6,6 +6,7 @@ import { drawId } from '../member/draw-id.js'
 import type { CallOptions } from '../replica/calls/calls.js'
 import { GroupCalls } from './calls/group-calls.js'
 import { GroupClient, type ProgramVersions } from './calls/group-client.js'
+import { pollFailedMembers } from './failed-members.js'
 import { type GroupEvent, GroupEvents, type GroupListener } from './group-events.js'
 import {
   type HostedMember,
@@ -134,8 +135,10 @@ export class GroupHost<Opened extends OpenedMember> {
     this.#requireOpen()
     if (this.#isReady) return
     await this.#catchUp(limit)
-    const late = (): BalsaError => new BalsaError('DEADLINE', `this host is still opening ${someNames(this.#local.stillOpening())}`)
-    this.#isReady = await this.#until(() => this.#local.stillOpening().length === 0 || undefined, limit, late)
+    const failedIn = pollFailedMembers(this.#ports.clock, (group) => this.#calls.routeTo(group).failedMembers())
+    const awaited = (): string[] => this.#local.stillOpening(failedIn)
+    const late = (): BalsaError => new BalsaError('DEADLINE', `this host is still opening ${someNames(awaited())}`)
+    this.#isReady = await this.#until(() => awaited().length === 0 || undefined, limit, late)
   }
 
   on<Type extends GroupEvent['type']>(type: Type, listener: GroupListener<Type>): Disposable {

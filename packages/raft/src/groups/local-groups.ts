@@ -2,6 +2,7 @@
 import { BalsaError } from '@balsa/util/internal'
 import { formatId, type MemberId } from '../base/types.js'
 import type { Replica } from '../replica/replica.js'
+import type { FailedMembers } from './failed-members.js'
 import { NOTHING, type Observation } from './group-events.js'
 import { type HostedMember, hostsOf, lastOf, type ListedGroup, resizedIn, type Succession } from './group-list.js'
 import { isHostUp } from './known-hosts.js'
@@ -119,24 +120,26 @@ export class LocalGroups<Opened extends OpenedMember> {
   }
 
   /** The groups in which this host has a vote, and whose member is still opening or being copied, although they may have a majority. */
-  stillOpening(): string[] {
+  stillOpening(failedIn: FailedMembers): string[] {
     const isAwaited = (group: ListedGroup): boolean => {
       const [own] = this.ownIn(group)
       const hasVote = group.votes.some(([holder]) => holder === own) && own !== undefined && !resizedIn(group).includes(own.id)
       return hasVote && this.#stateOf(group).state === 'opening' && (this.localOf(group)?.missingHosts ?? []).length === 0
     }
-    return [...this.#ports.list.groups.values()].flatMap((group) => (isAwaited(group) || this.#isRegaining(group) ? group.name : []))
+    const groups = [...this.#ports.list.groups.values()]
+    return groups.flatMap((group) => (isAwaited(group) || this.#isRegaining(group, failedIn) ? group.name : []))
   }
 
   /**
    * Whether a new member here has yet to take the vote of a lost one, and the other voters are enough to give it. Until then the group
    * tolerates one failure fewer, so a rollout must not go on to the next host.
    */
-  #isRegaining(group: ListedGroup): boolean {
+  #isRegaining(group: ListedGroup, failedIn: FailedMembers): boolean {
     const replacedInPlace = (members: Succession): boolean => members.length > 1 && members[0]?.host === lastOf(members).host
     const isLostHere = ([holder]: Succession): boolean => holder !== undefined && this.#reconciler.members.get(holder.id)?.isLost === true
     if (!group.votes.some((members) => replacedInPlace(members) && isLostHere(members))) return false
-    const others = group.votes.filter((members) => !replacedInPlace(members) && members.some(({ host }) => isHostUp(this.#ports, host)))
+    const mayVote = ({ id, host }: HostedMember): boolean => isHostUp(this.#ports, host) && !failedIn(group).includes(id)
+    const others = group.votes.filter((members) => !replacedInPlace(members) && members.some(mayVote))
     return 2 * others.length > group.votes.length && this.#stateOf(group).state !== 'failed'
   }
 
@@ -159,7 +162,8 @@ export class LocalGroups<Opened extends OpenedMember> {
     if (local?.state === 'running' && local.replica !== null) return local.replica
     if (local?.state === 'stopped' && local.error === null) this.#reopen(id)
     const reason = local?.error ? `has stopped: ${local.error.message}` : 'is not open'
-    return new BalsaError('UNAVAILABLE', `its member on ${this.#ports.name} ${reason}`, { hint: local?.error?.hint })
+    const code = this.#stateOfMember(id).state === 'failed' ? 'STOPPED' : 'UNAVAILABLE'
+    return new BalsaError(code, `its member on ${this.#ports.name} ${reason}`, { hint: local?.error?.hint })
   }
 
   #reopen(id: MemberId): void {

@@ -19,8 +19,9 @@ export const NO_BYTES: Uint8Array = new Uint8Array(0)
  * - `caughtUp`: succeeds once the member has caught up with a leader. It then waits for `index`, but no longer than its time limit.
  * - `readable`: succeeds once the member can serve a stale read at `index`.
  * - `service`: the payload is for the member's `GroupService`, and the value is its response.
+ * - `ping`: succeeds at once if the member is open. It is refused with STOPPED only if the member has failed.
  */
-const REQUEST_TYPES = ['propose', 'proposeOnce', 'linearizable', 'lease', 'stale', 'caughtUp', 'readable', 'service'] as const
+const REQUEST_TYPES = ['propose', 'proposeOnce', 'linearizable', 'lease', 'stale', 'caughtUp', 'readable', 'service', 'ping'] as const
 
 /**
  * - `done`: the value is the result or the answer, and is empty for a wait.

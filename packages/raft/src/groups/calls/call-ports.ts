@@ -64,7 +64,7 @@ export interface CallPorts {
   isListRecent(): boolean
   /** The lowest `machineVersion` of the state machines that this process has created, if any. */
   machineVersion(): number | undefined
-  /** Returns this host's member with that id, or why it does not run. */
+  /** Returns this host's member with that id, or why it does not run: STOPPED if it has failed, and otherwise UNAVAILABLE. */
   memberWith(id: MemberId): Replica | BalsaError
   serviceOf(id: MemberId): GroupService | undefined
 }

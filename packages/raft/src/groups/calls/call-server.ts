@@ -104,6 +104,8 @@ export class CallServer {
         return served('done')
       case 'service':
         return served('done', requireFit(await this.#serviceOf(replica).serve(payload, limit)))
+      case 'ping':
+        return served('done')
     }
   }
 

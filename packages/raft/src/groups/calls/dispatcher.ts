@@ -109,8 +109,8 @@ export class Dispatcher implements Owner {
     return attempt.outcome.promise
   }
 
-  survey(timeoutMs: number): Promise<MemberId[]> {
-    return this.#choice.survey(timeoutMs)
+  survey(request: Request, timeoutMs: number, matches: (outcome: Outcome) => boolean): Promise<MemberId[]> {
+    return this.#choice.survey(request, timeoutMs, matches)
   }
 
   /** Refuses the attempts that wait, and all later ones. Those in flight continue. */

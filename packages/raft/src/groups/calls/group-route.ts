@@ -16,7 +16,7 @@ import { EXACTLY_ONCE_TAG } from '../../replica/sessions/session-format.js'
 import { requireResult, SessionProposer } from '../../replica/sessions/session-proposer.js'
 import type { Applied, SessionOutcome } from '../../replica/sessions/session-table.js'
 import type { HostedMember, ListedGroup } from '../group-list.js'
-import { NO_BYTES, type Request, type Served } from './call-messages.js'
+import { NO_BYTES, type Outcome, type Request, type Served } from './call-messages.js'
 import type { CallPorts } from './call-ports.js'
 import { Dispatcher } from './dispatcher.js'
 import { Exchange, type SharedByExchanges } from './exchange.js'
@@ -116,7 +116,13 @@ export class GroupRoute {
 
   /** Returns the members whose state machines catch up with a leader in this time. */
   servingMembers(timeoutMs: number): Promise<MemberId[]> {
-    return this.#current.survey(timeoutMs)
+    return this.#current.survey({ type: 'caughtUp', payload: NO_BYTES }, timeoutMs, ({ type }) => type !== 'failed')
+  }
+
+  /** Returns the members whose hosts say that they have failed. One that is slow to open or to respond is not among them. */
+  failedMembers(): Promise<MemberId[]> {
+    const hasFailed = (outcome: Outcome): boolean => outcome.type === 'failed' && outcome.error.code === 'STOPPED'
+    return this.#current.survey({ type: 'ping', payload: NO_BYTES }, 0, hasFailed)
   }
 
   /** Refuses the calls that have not been sent, and all later ones. Those in flight end by themselves, or with `exchange.close`. */

@@ -84,12 +84,12 @@ export class MemberChoice {
     })
   }
 
-  /** Asks every member once, and returns those that can serve. */
-  async survey(timeoutMs: number): Promise<MemberId[]> {
+  /** Sends a request to every member once, and returns those whose outcomes match. */
+  async survey(request: Request, timeoutMs: number, matches: (outcome: Outcome) => boolean): Promise<MemberId[]> {
     const ask = (target: Target): Promise<MemberId[]> =>
       new Promise((resolve) => {
-        const onOutcome = ({ type }: Outcome): void => resolve(type === 'failed' ? [] : [target.member])
-        this.#exchange.send(target, this.#rules.probe(), timeoutMs, { onOutcome })
+        const onOutcome = (outcome: Outcome): void => resolve(matches(outcome) ? [target.member] : [])
+        this.#exchange.send(target, request, timeoutMs, { onOutcome })
       })
     return (await Promise.all(this.#reachable().map(ask))).flat()
   }
