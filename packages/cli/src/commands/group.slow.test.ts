@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { NodeFileSystem } from '@balsa/host'
 import type { GroupReport } from '@balsa/node/internal'
-import { Replica } from '@balsa/raft'
+import { BalsaError, Replica } from '@balsa/raft'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { DiskSpace, Shortage } from '../../../raft/src/space/disk-space.js'
 import { type LocalHosts, localHosts } from '../hosts/local-hosts.test-support.js'
@@ -123,6 +124,18 @@ it.each(['disk-full', 'no-descriptors'])('shows a member that is short of a reso
   expect(await hosts.balsactl('group', 'backup', hosts.root)).toMatchObject({ code: 0 })
   isFull.mockRestore()
   await untilHealthy(hosts)
+})
+
+it.each(['DISK_FULL', 'IO_ERROR'] as const)('gives the advice of %s for a member that cannot open, not a restore', async (code) => {
+  const hosts = await localHosts(['a'])
+  const { open } = NodeFileSystem.prototype
+  const refusing = vi.spyOn(NodeFileSystem.prototype, 'open').mockImplementation(async function (this: NodeFileSystem, path, mode) {
+    if (path.startsWith(join(hosts.root, 'a', 'groups'))) throw new BalsaError(code, `open ${path}`, { hint: 'End the shortage.' })
+    return open.call(this, path, mode)
+  })
+  onTestFinished(() => refusing.mockRestore())
+  await expect(hosts.on('a').create('acme')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  expect(await hosts.balsactl('doctor')).toMatchObject({ code: 1, out: expect.stringContaining('Next: On a: End the shortage.') })
 })
 
 it('shows a follower that knows its leader, but whose commit index stays low, as behind', async () => {

@@ -56,11 +56,14 @@ function checkGroup(group: GroupReport): Finding {
   }
 }
 
+/** Whether the member runs or has stopped, its files may be intact. A new copy or a restore would meet the same fault. */
+const hasStorageFault = ({ error }: MemberReport): boolean => error?.code === 'DISK_FULL' || error?.code === 'IO_ERROR'
+
 function adviceFor({ name, state, members }: GroupReport, failed: MemberReport | undefined): string {
   if (state === 'changing') return 'Wait until the move or resize has ended.'
   if (state === 'unknown') return 'Upgrade those hosts.'
-  const short = members.find((member) => member.state === 'disk-full' || member.state === 'no-descriptors')
-  if (failed === undefined && short?.error?.hint) return `On ${short.host}: ${short.error.hint}`
+  const troubled = failed ?? members.find(hasStorageFault)
+  if (troubled?.error?.hint && hasStorageFault(troubled)) return `On ${troubled.host}: ${troubled.error.hint}`
   if (state === 'unavailable') {
     const restore = groupCommand('restore', name, ['--replace', '--hosts', 'HOSTS'], ['FILE'])
     return `Start or mend its hosts. If most of its copies are lost, restore a backup on running hosts with ${restore}`
