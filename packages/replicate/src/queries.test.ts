@@ -1,6 +1,7 @@
 import { expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { testHost } from './hosted/test-host.js'
 import { HOLD_MS, seats } from './seats.test-support.js'
+import { timers } from './timers/timers.js'
 
 async function openTenant() {
   const host = await testHost(seats)
@@ -88,6 +89,29 @@ it('ends a subscription on its signal, on an error of its query, on deletion, an
   expect(await ends.deleted).toBe('GROUP_UNKNOWN')
   await host.close()
   expect(await ends.closed).toBe('ended')
+})
+
+it.each([1000, 10_000, 600_000])('gives a waiting subscriber the value of a timer before advance(%i) resolves', async (ms) => {
+  await using host = await testHost({
+    initial: { rings: 0 },
+    commands: {
+      arm() {
+        timers.set('bell', timers.now() + ms, this.ring)
+      },
+      ring: (state) => (state.rings += 1),
+    },
+    queries: { rings: (state) => state.rings },
+  })
+  await host.create('acme')
+  const acme = host.tenant('acme')
+  const values = acme.subscribe('rings', [])
+  let seen: unknown = (await values.next()).value
+  for (let rings = 1; rings <= 20; rings++) {
+    await acme.commands.arm()
+    void values.next().then(({ value }) => (seen = value))
+    await host.advance(ms)
+    expect(seen).toBe(rings)
+  }
 })
 
 it('refuses to subscribe to a name that is no query', async () => {

@@ -32,7 +32,7 @@ export interface Receiver {
 interface Sent extends SentRequest {
   readonly target: Target
   readonly receiver: Receiver
-  /** When the request or its response counts as lost. */
+  /** When the request or its response counts as lost. Infinity if it needs no message. */
   readonly lostAtMs: number
 }
 
@@ -78,12 +78,12 @@ export class Exchange {
     const { clock } = this.#ports
     const ref = ++this.#lastRef
     this.#bytes += request.payload.length
-    const lostAtMs = clock.now() + timeoutMs + LATE_MS + this.#bytes / BYTES_PER_MS
+    // Other requests need `appliedIndex`, which comes with a message.
+    const isDirect = request.type === 'service' && target.hostName === this.#ports.name
+    const lostAtMs = isDirect ? Infinity : clock.now() + timeoutMs + LATE_MS + this.#bytes / BYTES_PER_MS
     const sent = { ref, timeoutMs, request, target, receiver, lostAtMs }
     this.#sent.set(ref, sent)
-    // Other requests need `appliedIndex`, which comes with a message.
-    if (request.type === 'service' && target.hostName === this.#ports.name)
-      this.#shared.server.serveOwn(target.member, sent, (outcome, leads) => this.#end(ref, outcome, leads))
+    if (isDirect) this.#shared.server.serveOwn(target.member, sent, (outcome, leads) => this.#end(ref, outcome, leads))
     else this.#unsent.add(sent, request.payload.length)
     this.#timer ??= clock.setTimer(CHECK_MS, this.#check)
     return ref
