@@ -1,4 +1,5 @@
-import { expect, expectTypeOf, it, onTestFinished } from 'vitest'
+import { SkippingClock } from '@balsa/node/internal'
+import { expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
 import { testHost } from './hosted/test-host.js'
 import { HOLD_MS, seats } from './seats.test-support.js'
 import { timers } from './timers/timers.js'
@@ -31,6 +32,16 @@ it('keeps tenants apart, and throws what a query throws', async () => {
   expect(await acme.queries.holder('A1')).toBe('ann')
   await expect(host.tenant('other').queries.holder('A1')).rejects.toMatchObject({ name: 'RangeError', code: 'FREE' })
   await expect(host.tenant('unknown').queries.held()).rejects.toMatchObject({ code: 'GROUP_UNKNOWN' })
+})
+
+it('leaves no timer of a deleted tenant, which would keep the process alive after close', async () => {
+  const setTimer = vi.spyOn(SkippingClock.prototype, 'setTimer')
+  onTestFinished(() => setTimer.mockRestore())
+  const { host, acme } = await openTenant()
+  await acme.queries.held()
+  await host.delete('acme')
+  await host.close()
+  expect(setTimer.mock.contexts[0]).toHaveProperty('untilNextTimerMs', Infinity)
 })
 
 it('refuses a query that changes the state', async () => {

@@ -64,7 +64,9 @@ export class GroupCalls {
         this.#routes.delete(id)
         route.close(unknownGroup(name))
       }
-      if (route.isClosed && route.exchange.isIdle) this.#listening.delete(address)
+      if (!route.isClosed || !route.exchange.isIdle) continue
+      route.exchange.close()
+      this.#listening.delete(address)
     }
   }
 
