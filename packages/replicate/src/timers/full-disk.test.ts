@@ -25,3 +25,10 @@ it("a full disk admits a timer's failure or suspicion, for which the later timer
 it('a full disk refuses a timer that only sets itself again, which would fill the rest of the log', async () => {
   expect(await isAdmitted([['tick', { ...TIMER, atMs: 2000 }]])).toBe(false)
 })
+
+it('a full disk refuses the run of a periodic timer, whose record removes it and then sets it again', async () => {
+  const removal: TimerChange = ['tick', null]
+  const periodic = await isAdmitted([removal, ['tick', { ...TIMER, atMs: 2000 }]])
+  const last = await isAdmitted([removal])
+  expect({ periodic, last }).toEqual({ periodic: false, last: true })
+})
