@@ -33,13 +33,20 @@ interface Owner {
   cancelled(attempt: Attempt, reason: CancelReason, cause: unknown): void
 }
 
+/** Not `PromiseWithResolvers`, because this file's declarations are shipped, and an application may compile them for ES2022. */
+interface Settleable {
+  readonly promise: Promise<Served>
+  readonly resolve: (served: Served) => void
+  readonly reject: (error: BalsaError) => void
+}
+
 let lastId = 0
 
 class Attempt implements Cancellable, Receiver {
   readonly id: number = ++lastId
   readonly request: Request
   readonly untilMs: number
-  readonly outcome: PromiseWithResolvers<Served> = Promise.withResolvers()
+  readonly outcome: Settleable = Promise.withResolvers()
   guard: Guard | null = null
   /** Null until it is sent. */
   sent: { readonly target: Target; readonly ref: number } | null = null
