@@ -190,9 +190,10 @@ function readOperation(reader: ByteReader, depth: number): TxnOperation {
       const value = (flags & PutFlag.value) === 0 ? null : reader.bytes('value')
       const lease = (flags & PutFlag.lease) === 0 ? null : readLease(reader)
       const previous = (flags & PutFlag.previous) !== 0
-      if (kind === Operation.put) return { type: 'put', key, value, lease, previous }
-      if (kind === Operation.workerPut) return { type: 'put', key, value, lease, previous, queueBytes: reader.varint('queueBytes') }
-      return { type: 'put', key, value, lease, previous, ttlMs: reader.varint('ttlMs') }
+      const ttlMs = kind === Operation.expiring ? reader.varint('ttlMs') : undefined
+      const queueBytes = kind === Operation.workerPut ? reader.varint('queueBytes') : undefined
+      // Every put has the same fields, because V8 reads a property slowly where it has seen more than four shapes.
+      return { type: 'put', key, value, lease, previous, ttlMs, queueBytes }
     }
     case Operation.append:
       return { type: 'append', key: reader.bytes('key'), value: reader.bytes('value') }

@@ -36,9 +36,9 @@ export interface PutOperation {
   /** 0n detaches the key from its lease, and null keeps the current lease. */
   readonly lease: bigint | null
   /** If set, the key expires after this TTL, through a lease of its own. `lease` must then be 0n. */
-  readonly ttlMs?: number
+  readonly ttlMs?: number | undefined
   /** Marks a worker's put, which a full store accepts (worker-writes.ts): the length of its queue's prefix. Ignored with `ttlMs`. */
-  readonly queueBytes?: number
+  readonly queueBytes?: number | undefined
   /** Return the previous version. */
   readonly previous: boolean
 }

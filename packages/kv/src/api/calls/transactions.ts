@@ -88,18 +88,16 @@ function toOperation(operation: Operation, marksWorkerPuts: boolean): TxnOperati
   switch (operation.type) {
     case 'range':
       return { type: 'range', request: toRangeRequest(operation.key, operation, true) }
-    case 'put': {
-      const queueBytes = marksWorkerPuts ? queueBytesOf(operation) : undefined
+    case 'put':
       return {
         type: 'put',
         key: toKey(operation.key),
         value: isKept(operation.value) ? null : toBytes(operation.value, 'value'),
         lease: operation.lease === 'keep' ? null : toLease(operation.lease ?? 0n),
         previous: operation.previous ?? false,
-        ...(operation.ttlMs === undefined ? {} : { ttlMs: toNumber(operation.ttlMs, 'ttlMs', 1) }),
-        ...(queueBytes === undefined ? {} : { queueBytes }),
+        ttlMs: operation.ttlMs === undefined ? undefined : toNumber(operation.ttlMs, 'ttlMs', 1),
+        queueBytes: marksWorkerPuts ? queueBytesOf(operation) : undefined,
       }
-    }
     case 'append':
       return { type: 'append', key: toKey(operation.key), value: toBytes(operation.value, 'value') }
     case 'delete': {
