@@ -86,7 +86,8 @@ export class FastifySessionStore {
     // A version of the plugin without generations may have stored the session.
     const accepts = (stored: unknown): boolean => ((stored as PluginSession).__fastifySessionMetadata?.generation ?? id) === generation
     const start = `{"__fastifySessionMetadata":{"generation":${JSON.stringify(generation)}`
-    const write = this.#sessions.save(id, session, { ...this.#saveOf(session), condition: { start, accepts } }).then((isSaved) => {
+    const condition = { start, toDate: '},"cookie":{"expires":"', accepts }
+    const write = this.#sessions.save(id, session, { ...this.#saveOf(session), condition }).then((isSaved) => {
       if (!isSaved) throw Object.assign(new Error('the session has ended or been regenerated'), { code: 'ENOENT' })
     })
     holdResponse(requestOf(session), write)

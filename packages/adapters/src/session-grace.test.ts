@@ -53,8 +53,7 @@ describe.each(['compareAndSet', 'set'])('a Fastify session object that is touche
 })
 
 describe('a Fastify session behind a wrapper that saves deep copies', () => {
-  /** The stored date has 20 seconds left when a request reads the session. Its object is saved 30 seconds later. */
-  async function savedLate(beforeSave: (session: TestSession) => void) {
+  async function copyingSite() {
     const site = await siteOf({ library: 'Fastify', cookie: { maxAge: MINUTE_MS }, rolling: false })
     const compareAndSet = Reflect.get(FastifySessionStore.prototype, 'compareAndSet')
     const saveCopy = function (this: FastifySessionStore, id: string, generation: string, saved: object, done?: Callback) {
@@ -62,8 +61,14 @@ describe('a Fastify session behind a wrapper that saves deep copies', () => {
     }
     const spy = vi.spyOn(FastifySessionStore.prototype, 'compareAndSet').mockImplementation(saveCopy)
     onTestFinished(() => spy.mockRestore())
-    let session!: TestSession
     await site.logIn()
+    return site
+  }
+
+  /** The stored date has 20 seconds left when a request reads the session. Its object is saved 30 seconds later. */
+  async function savedLate(beforeSave: (session: TestSession) => void) {
+    const site = await copyingSite()
+    let session!: TestSession
     await site.wait(40_000)
     await site.visit((found) => (session = found))
     await site.wait(30_000)
@@ -78,5 +83,23 @@ describe('a Fastify session behind a wrapper that saves deep copies', () => {
 
   it('is saved by a slow request that began in time', async () => {
     expect(await savedLate(() => undefined)).toEqual({ error: undefined, next: 'bob' })
+  })
+
+  it.each(['destroy', 'regenerate'] as const)('is saved before a %s that does not wait for the save', async (method) => {
+    const site = await copyingSite()
+    let errors: unknown[] = []
+    await site.visit(async (session) => (errors = await Promise.all([call(session, 'save'), call(session, method)])))
+    expect(errors.filter(Boolean)).toEqual([])
+  })
+
+  it('shows its change to a read that does not wait for the save', async () => {
+    const site = await copyingSite()
+    let reloaded: string | undefined
+    await site.visit(async (session, request) => {
+      session.user = 'bob'
+      await Promise.all([call(session, 'save'), (session as unknown as { reload(): Promise<void> }).reload()])
+      reloaded = request.session.user
+    })
+    expect(reloaded).toBe('bob')
   })
 })
