@@ -1,0 +1,40 @@
+/** An Express session behind a wrapper that saves deep copies. A touch renews its key, but leaves the date in its JSON. */
+import type { SessionData } from 'express-session'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { Callback } from './adapter-store.js'
+import { ExpressSessionStore } from './express-session.js'
+import { call, MINUTE_MS, siteOf } from './sessions.test-support.js'
+
+describe('a copy of an Express session that has been renewed beyond its stored date', () => {
+  async function renewedSite() {
+    const site = await siteOf({ library: 'Express', cookie: { maxAge: MINUTE_MS } })
+    const set = Reflect.get(ExpressSessionStore.prototype, 'set')
+    const saveCopy = function (this: ExpressSessionStore, id: string, saved: SessionData, done?: Callback) {
+      return set.call(this, id, JSON.parse(JSON.stringify(saved)) as SessionData, done)
+    }
+    const spy = vi.spyOn(ExpressSessionStore.prototype, 'set').mockImplementation(saveCopy)
+    onTestFinished(() => spy.mockRestore())
+    await site.logIn()
+    await site.wait(40_000)
+    await site.visit()
+    await site.wait(40_000)
+    return site
+  }
+
+  it('is saved, and still expires', async () => {
+    const site = await renewedSite()
+    await site.visit((session) => call(Object.assign(session, { user: 'bob' }), 'save'))
+    expect(await site.visit()).toBe('bob')
+    await site.wait(2 * MINUTE_MS)
+    expect(await site.visit()).toBe('nobody')
+  })
+
+  it('ends its session if the application has given it another past date', async () => {
+    const site = await renewedSite()
+    const sessions = new ExpressSessionStore(site.store)
+    const [id = ''] = (await sessions.ids()) ?? []
+    const read = (await sessions.get(id)) as SessionData
+    await sessions.set(id, { ...read, cookie: { ...read.cookie, expires: new Date(0) } })
+    expect(await site.visit()).toBe('nobody')
+  })
+})
