@@ -40,7 +40,7 @@ export const sessions = [
   {
     key: 'SA6',
     title: "Fastify's store returns an ended session whose key was kept for a slow request",
-    patches: [['adapters/fastify-session', '(hasOriginalMaxAge(read) &&', '(false &&']],
+    patches: [['adapters/fastify-session', '|| isPastItsDate(read)', '']],
     tests: SESSIONS,
   },
   {
@@ -52,7 +52,7 @@ export const sessions = [
   {
     key: 'SA8',
     title: 'a change stores a session again that has ended',
-    patches: [['adapters/sessions', 'origin || accepts ? []', 'accepts ? []']],
+    patches: [['adapters/sessions', 'origin || condition ? []', 'condition ? []']],
     tests: SESSIONS,
   },
   {
