@@ -123,6 +123,14 @@ it('tries ever more rarely under a quota that the report does not show', async (
   expect(await attempt()).toBe('written')
 })
 
+it('pauses no longer because the copies for two peers have failed together', async () => {
+  const { world, clock, attempt } = setUp({ freeBytes: Infinity, roomBytes: 40 * MIB })
+  expect(await Promise.all([attempt(), attempt()])).toEqual(['NO_SPACE', 'NO_SPACE'])
+  world.roomBytes = Infinity
+  clock.advance(30_000)
+  expect(await attempt()).toBe('written')
+})
+
 it('writes a copy that fits although the report is too low', async () => {
   expect(await setUp({ freeBytes: MIB, roomBytes: Infinity }).attempt()).toBe('written')
 })

@@ -90,7 +90,9 @@ export class CopySpace {
 
   #fail(facts: Omit<Failure, 'pauseMs' | 'atMs'>): BalsaError {
     const { clock, applyLoop, warn } = this.#parts
-    this.#failure = { ...facts, pauseMs: longer(this.#failure?.pauseMs ?? 0), atMs: clock.now() }
+    const { atMs, pauseMs } = this.#failure ?? { atMs: -Infinity, pauseMs: 0 }
+    // The copies for two peers can fail together. Only a pause that has passed was too short.
+    this.#failure = { ...facts, pauseMs: clock.now() >= atMs + pauseMs ? longer(pauseMs) : pauseMs, atMs: clock.now() }
     this.#applied = { index: applyLoop.appliedIndex, atMs: clock.now() }
     const error = this.#errorOf(this.#failure)
     warn(error)
