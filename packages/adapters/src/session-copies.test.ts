@@ -34,7 +34,9 @@ describe('a copy of an Express session that has been renewed beyond its stored d
     const sessions = new ExpressSessionStore(site.store)
     const [id = ''] = (await sessions.ids()) ?? []
     const read = (await sessions.get(id)) as SessionData
-    await sessions.set(id, { ...read, cookie: { ...read.cookie, expires: new Date(0) } })
+    const ending = sessions.set(id, { ...read, cookie: { ...read.cookie, expires: new Date(0) } })
+    expect(await sessions.get(id), 'a read that begins during the save').toBeNull()
+    await ending
     expect(await site.visit()).toBe('nobody')
   })
 })
