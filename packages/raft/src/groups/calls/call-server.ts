@@ -1,4 +1,4 @@
-/** Runs the calls that hosts send to this host's members. It runs each at most once, and the caller decides what to retry. */
+/** Runs the calls that hosts send to this host's members. It ignores duplicates, and the caller decides what to retry. */
 import { BalsaError, messageOf } from '@balsa/util/internal'
 import type { MemberId } from '../../base/types.js'
 import { tryDecode } from '../../repair/messages.js'
@@ -43,6 +43,9 @@ function ignoreDeadline(error: unknown): void {
   if (!(error instanceof BalsaError) || error.code !== 'DEADLINE') throw error
 }
 
+/** The groups share a link in turn, so the messages of a busy one can be overtaken by any number of others. */
+const newFilter = (): DuplicateFilter => new DuplicateFilter({ late: 'accept' })
+
 export class CallServer {
   readonly #ports: CallPorts
   /** By host. The second copy of a command could be refused after the first has taken effect, or be applied again without a session. */
@@ -54,7 +57,7 @@ export class CallServer {
 
   receive(host: MemberId, { to: member, from: caller, message }: Parcel): void {
     const decoded = tryDecode(decodeRequests, message)
-    if (decoded === null || !this.#filters.getOrInsertComputed(host, () => new DuplicateFilter()).isFirstCopy(decoded)) return
+    if (decoded === null || !this.#filters.getOrInsertComputed(host, newFilter).isFirstCopy(decoded)) return
     const { clock, link } = this.#ports
     const replica = this.#ports.memberWith(member)
     const responses = new Gathering<Response>(clock, (items) => {
