@@ -275,9 +275,17 @@ export class GroupsRun {
         await this.#users.undrainAll(host, CALL_MS)
         if (this.#fate === 'removed') await this.#vacate(host)
       })
-      isDone = (await this.#isRebalanceOver()) && isDone
+      isDone = (await this.#isRebalanceOver()) && isDone && this.#hasEveryHostJoined()
       for (const group of this.#groups()) if (group.name !== FAILING) isDone = (await this.#serve(group.name)) && isDone
     }
+  }
+
+  /** A host with a new disk can still be asking for its place when the groups serve, if it has no member of any. */
+  #hasEveryHostJoined(): boolean {
+    return this.world.members.every(({ out, life }) => {
+      const status = life?.replica?.status()
+      return out || status?.configuration.voters.includes(status.id) === true
+    })
   }
 
   /** A move of the failing group may never end. The rebalance is then over once it begins no other. */
