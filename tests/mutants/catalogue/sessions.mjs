@@ -2,7 +2,7 @@
 /** Bugs in the session adapters. */
 
 const SESSIONS = ['packages/adapters/src/sessions.slow.test.ts']
-const WRAPPED = ['packages/adapters/src/wrapped-store.test.ts']
+const WRAPPED = ['packages/adapters/src/wrapped-store.slow.test.ts']
 const HELD = ['packages/adapters/src/held-responses.slow.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
