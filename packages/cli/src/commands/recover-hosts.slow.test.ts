@@ -95,9 +95,9 @@ it('brings back every group that has a copy on any survivor, at its former size,
   for (const id of 'cd') await Promise.all([start(id), on('a').addHost(id, hosts[id] ?? '')])
   await on('a').move('only-on-b', { from: 'e', to: 'a' })
   const voters = async (id: string, name: string) => {
-    const { configuration } = (await on(id).group(name)).status()
-    // A joint configuration still needs b.
-    return configuration.votersOutgoing.length === 0 ? configuration.voters.length : 0
+    const { id: own, configuration } = (await on(id).group(name)).status()
+    // The group still needs b while the new member is a learner beside the lost voter, and in the joint configuration.
+    return configuration.voters.includes(own) && configuration.votersOutgoing.length === 0 ? configuration.voters.length : 0
   }
   const sizes = async () => ({ majority: await voters('c', 'majority'), onlyOnB: await voters('d', 'only-on-b') })
   await vi.waitFor(async () => expect(await sizes()).toEqual({ majority: 3, onlyOnB: 3 }), { timeout: 30_000 })

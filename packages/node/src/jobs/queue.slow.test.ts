@@ -104,7 +104,7 @@ describe('a failing job', () => {
     await store.advance(1)
     const dead: JobInfo<unknown>[] = []
     for await (const job of queue.dead()) dead.push(job)
-    expect(dead).toMatchObject([{ id, state: 'dead', data: { n: 1 }, failures: 3, error: expect.stringContaining('queue.test.ts') }])
+    expect(dead).toMatchObject([{ id, state: 'dead', data: { n: 1 }, failures: 3, error: expect.stringContaining('queue.slow.test.ts') }])
     expect(await queue.counts()).toEqual({ waiting: 0, running: 0, dead: 1, workers: 1, oldestMs: 0 })
     isBroken = false
     expect([await queue.retry(id), await queue.retry(id)]).toEqual([true, false])
