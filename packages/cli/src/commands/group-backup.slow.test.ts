@@ -54,6 +54,39 @@ it('saves all groups from their own hosts, and restores one only with consent', 
   expect(await count('copy')).toBe(2)
 })
 
+it('waits for a group whose members are all opening, unless it may be stale', async () => {
+  const { root, on, balsactl, faults } = await localHosts(['a', 'b', 'c'])
+  const opening = Promise.withResolvers<void>()
+  onTestFinished(() => opening.resolve())
+  faults.beforeOpen = () => opening.promise
+  await on('a').create('acme', { hosts: ['b', 'c'] })
+  const backup = (...args: string[]) => balsactl('group', 'backup', join(root, 'saved'), ...args)
+  expect(await backup('--stale')).toMatchObject({ code: 1, err: expect.stringContaining('no member can send it') })
+  expect(await backup('--timeout', '1s')).toMatchObject({ code: 1, err: expect.stringContaining('has not opened on this host yet') })
+
+  // The members open only after the command has got their states.
+  const spy = vi.spyOn(HostCluster.prototype, 'connectTo').mockImplementation(function (this: HostCluster, host) {
+    spy.mockRestore()
+    opening.resolve()
+    return this.connectTo(host)
+  })
+  onTestFinished(() => spy.mockRestore())
+  expect(await backup('--timeout', '60s')).toMatchObject({ code: 0, err: expect.stringContaining('"acme": saved') })
+})
+
+it('asks a member that runs before one that is opening', async () => {
+  const { root, on, count, balsactl, faults } = await localHosts(['a', 'b', 'c'])
+  const opening = Promise.withResolvers<void>()
+  onTestFinished(() => opening.resolve())
+  faults.beforeOpen = (host) => host === 'b' && opening.promise
+  await on('a').create('acme', { hosts: ['b', 'c', 'a'] })
+  await count('acme')
+  const connectTo = vi.spyOn(HostCluster.prototype, 'connectTo')
+  onTestFinished(() => connectTo.mockRestore())
+  expect(await balsactl('group', 'backup', join(root, 'saved'))).toMatchObject({ code: 0 })
+  expect(connectTo.mock.calls.map(([{ name }]) => name)).toEqual([expect.stringMatching(/^[ac]$/)])
+})
+
 it('keeps the earlier file, and leaves no other, if a snapshot fails or its host stops midway', async () => {
   const { root, on, balsactl, faults } = await localHosts(['a'])
   const directory = join(root, 'saved')

@@ -115,17 +115,22 @@ async function requireNotOlder(path: string, name: string, { head }: SavedSnapsh
   throw new BalsaError('INVALID', `a stale backup does not replace a newer one: ${indexes}; to save it, name another directory`)
 }
 
-/** Tries the members that run, the most advanced first. */
+/** The hosts to try: those whose members run, the most advanced first, and then those that wait for their members to open. */
+function sendersOf({ members }: GroupReport, stale: boolean): Set<string> {
+  // A stalled member may never reach a point between two batches. Without --stale, the wait for the leader finds that out soon.
+  const running = members.filter(({ state }) => SENDING_STATES.has(state) || (state === 'stalled' && !stale))
+  // The lag of an opening member is unknown, so its own state may be the oldest. One in a move or a resize needs another that runs.
+  const opening = stale ? [] : members.filter(({ state, change }) => state === 'opening' && change === null)
+  return new Set([...running.sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0)), ...opening].map(({ host }) => host))
+}
+
 async function save(plan: Plan, group: GroupReport, onProgress: (bytes: number) => void): Promise<BackupInfo & { readonly host: string }> {
   const { cluster, report, stale, timeoutMs, signal } = plan
-  // A stalled member may never reach a point between two batches. Without --stale, the wait for the leader finds that out soon.
-  const running = group.members.filter(({ state }) => SENDING_STATES.has(state) || (state === 'stalled' && !stale))
-  const names = new Set(running.sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0)).map(({ host }) => host))
   const path = join(plan.directory, backupName(group.name))
   // Any other backup has every acknowledged write, even if a restore has lowered the group's index.
   const check = stale ? (saved: SavedSnapshot) => requireNotOlder(path, group.name, saved) : undefined
   const failures: string[] = []
-  for (const host of [...names].flatMap((name) => report.hosts.filter((each) => each.name === name))) {
+  for (const host of [...sendersOf(group, stale)].flatMap((name) => report.hosts.filter((each) => each.name === name))) {
     async function* chunks(): AsyncGenerator<Uint8Array> {
       let bytes = 0
       for await (const chunk of download(await cluster.connectTo(host), { type: 'backup', name: group.name, stale, timeoutMs }, signal)) {

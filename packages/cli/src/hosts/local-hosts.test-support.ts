@@ -13,6 +13,8 @@ export const SECRET: string = 's'.repeat(32)
 
 /** What a test makes the state machines do. */
 export interface Faults {
+  /** Each member waits for this before its state machine is created. */
+  beforeOpen?: (host: string) => unknown
   /** The host on which `apply` throws. */
   failsOn?: string
   /** `apply` on this host waits for the promise. */
@@ -82,7 +84,10 @@ export async function localHosts(names: readonly string[], access: Partial<HostO
       hosts: addresses,
       dataDir: join(root, id),
       exactlyOnce: true,
-      stateMachine: () => new Counter(id, faults),
+      async stateMachine() {
+        await faults.beforeOpen?.(id)
+        return new Counter(id, faults)
+      },
     })
   const hosts = await Promise.all(names.map(open))
   onTestFinished(async () => {
