@@ -14,6 +14,7 @@ interface LaneHandlers extends LinkHandlers {
 /**
  * Chooses the link that carries one lane's messages to a peer. A connection that the peer has opened on request may come from a copy of
  * that peer. So while it is in use, a second link keeps dialing the peer's address, and takes over as soon as the peer responds there.
+ * The first link still delivers what it was given, so later messages may overtake those.
  */
 export class PeerLane {
   readonly #context: PeerContext
@@ -24,6 +25,8 @@ export class PeerLane {
   #dialing: PeerLink
   /** The link whose connection the peer has opened, while that is open. */
   #requested: PeerLink | null = null
+  /** The former `#requested`, while it delivers its last messages. */
+  #finishing: PeerLink | null = null
   #reportTimer: Timer | null = null
   /** Snapshots and large calls are rare, so their lane normally connects only when a message is queued. */
   #isEager: boolean
@@ -67,6 +70,7 @@ export class PeerLane {
   close(): void {
     this.#dialing.close()
     this.#requested?.close()
+    this.#finishing?.close()
   }
 
   #createLink(): PeerLink {
@@ -90,10 +94,16 @@ export class PeerLane {
     }
     // Report the new connection first, so that the peer does not count as down in between.
     this.#handlers.onUp(true)
-    if (link.isDialed) this.#requested?.close()
+    if (!link.isDialed || this.#requested === null) return
+    this.#finishing?.close()
+    this.#finishing = this.#requested
+    this.#requested = null
+    this.#reportTimer?.cancel()
+    this.#finishing.finish()
   }
 
   #onEnd(link: PeerLink): void {
+    if (link === this.#finishing) this.#finishing = null
     if (link === this.#requested) {
       this.#requested = null
       this.#reportTimer?.cancel()

@@ -27,8 +27,8 @@ export interface TransportHandlers {
 }
 
 /**
- * Bytes to a peer. Lossy by contract: a message may be dropped, duplicated, delayed or reordered against other lanes, but is never
- * altered. Nothing here throws for a peer that cannot be reached.
+ * Bytes to a peer. Lossy by contract: a message may be dropped, duplicated, delayed or reordered, but is never altered. Nothing here throws
+ * for a peer that cannot be reached.
  */
 export interface Transport {
   start(handlers: TransportHandlers): Promise<void>
