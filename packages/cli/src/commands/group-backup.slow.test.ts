@@ -62,7 +62,9 @@ it('waits for a group whose members are all opening, unless it may be stale', as
   await on('a').create('acme', { hosts: ['b', 'c'] })
   const backup = (...args: string[]) => balsactl('group', 'backup', join(root, 'saved'), ...args)
   expect(await backup('--stale')).toMatchObject({ code: 1, err: expect.stringContaining('no member can send it') })
-  expect(await backup('--timeout', '1s')).toMatchObject({ code: 1, err: expect.stringContaining('has not opened on this host yet') })
+  const late = await backup('--timeout', '3s')
+  expect(late).toMatchObject({ code: 1, err: expect.stringContaining('has not opened on this host yet') })
+  expect(late.err).not.toContain('--stale')
 
   // The members open only after the command has got their states.
   const spy = vi.spyOn(HostCluster.prototype, 'connectTo').mockImplementation(function (this: HostCluster, host) {

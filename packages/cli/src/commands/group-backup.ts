@@ -147,6 +147,7 @@ async function save(plan: Plan, group: GroupReport, onProgress: (bytes: number) 
     }
   }
   if (failures.length === 0) throw new Error(`no member can send it: ${remarksOn(group)}`)
-  const advice = group.leader === null && !stale ? ["without a majority, --stale saves one member's state"] : []
+  const wouldStaleHelp = group.leader === null && !stale && sendersOf(group, true).size > 0
+  const advice = wouldStaleHelp ? ["without a majority, --stale saves one member's state"] : []
   throw new Error([...failures, ...advice].join('; '))
 }
