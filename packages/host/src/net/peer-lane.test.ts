@@ -132,9 +132,13 @@ describe('a name with two IP addresses', () => {
   it('gets a queued message if only the second one accepts', async () => {
     const b = await bench.start(two)
     b.transport.setPeers([member(one, '127.0.0.1:1')])
-    const a = await sendingTo([DEAD, LIVE], parseAddress(b.address).port)
-    await until(() => b.received.length > 0 || a.transport.statistics.dropped > 0, 'the message')
-    expect(firstBytes(b)).toEqual([1])
+    const { port } = parseAddress(b.address)
+    const a = await sendingTo([DEAD, LIVE], port)
+    await until(() => b.received.length + a.transport.statistics.dropped === 1, 'the message')
+    a.transport.setPeers([member(two, `renamed.test:${port}`)])
+    a.transport.send(two, 'snapshot', Uint8Array.of(2))
+    await until(() => b.received.length + a.transport.statistics.dropped === 2, 'the message after a change of address')
+    expect(firstBytes(b)).toEqual([1, 2])
   })
 
   it('drops the queue once both have failed', async () => {
