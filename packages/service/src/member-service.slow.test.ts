@@ -116,3 +116,24 @@ it('gives an anonymous client no permissions at a witness, although a witness do
   await expect(cluster.run(service.admin({ type: 'transfer', target: null }, cluster.deadline, null))).rejects.toMatchObject(refused)
   expect(await cluster.run(service.storeFor(null).execute(PUT, cluster.deadline))).toMatchObject(refused)
 })
+
+it.each(['leader', 'follower'] as const)(
+  'applies the retention for a backup on the %s, between two automatic compactions',
+  async (role) => {
+    const cluster = new ServiceCluster()
+    // The leader compacts every six seconds.
+    cluster.serviceOptions = () => ({ autoCompaction: { mode: 'periodic', retentionMs: 60_000 } })
+    for (const id of [1, 2, 3]) await cluster.open(id, [1, 2, 3])
+    await cluster.run(Promise.all(cluster.members.map(({ service }) => service.whenReady())))
+    const { service, machine } = cluster.withRole(role)
+    while (machine.history.compactedRevision <= 1) {
+      await cluster.run(service.store.execute(PUT, cluster.deadline))
+      await cluster.clock.advanceAsync(500)
+    }
+    const { compactedRevision } = machine.history
+    await cluster.clock.advanceAsync(5000)
+    expect(machine.history.compactedRevision).toBe(compactedRevision)
+    await cluster.run(service.applyRetention())
+    expect(machine.history.compactedRevision).toBeGreaterThan(compactedRevision)
+  },
+)

@@ -24,7 +24,7 @@ export interface UpkeepCluster {
 }
 
 export interface UpkeepReplica {
-  propose(command: Uint8Array, options: { readonly timeoutMs: number }): Promise<unknown>
+  propose(command: Uint8Array, options: { readonly timeoutMs: number; readonly forward?: boolean }): Promise<unknown>
   readonly role: string
   readonly [TIME_OFFSET]?: number | null
 }
